@@ -107,7 +107,8 @@ def apiserver(plane: ControlPlane) -> list[str]:
         f"--proxy-client-cert-file={pki.certificate('front-proxy-client')}",
         f"--proxy-client-key-file={pki.key('front-proxy-client')}",
         "--authorization-mode=Node,RBAC",
-        "--enable-admission-plugins=NodeRestriction",
+        # OpenShift checks who may set owner references; what passes here passes without the check too.
+        "--enable-admission-plugins=NodeRestriction,OwnerReferencesPermissionEnforcement",
         "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
         f"--service-account-key-file={pki.folder / 'service-account.pub'}",
         f"--service-account-signing-key-file={pki.key('service-account')}",
