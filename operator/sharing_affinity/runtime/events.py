@@ -18,7 +18,6 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import names
-from sharing_affinity.api.keys import cut
 from sharing_affinity.runtime.client import MERGE_PATCH, ApiError, Client, NoAnswerError
 from sharing_affinity.runtime.kinds import EVENTS, FEEDS
 from sharing_affinity.runtime.lease import micro_time
@@ -62,6 +61,14 @@ class _Event:
     time: datetime.datetime
 
 
+def _fit(text: str, limit: int) -> str:
+    """Shorten a text to ``limit`` bytes, which is what the API server counts in an Event."""
+    data, ellipsis = text.encode(errors="replace"), "…".encode()
+    if len(data) > limit:
+        data = data[: limit - len(ellipsis)] + ellipsis
+    return data.decode(errors="ignore")
+
+
 class Recorder:
     """Accepts Events at any rate and writes them within the budget."""
 
@@ -97,7 +104,7 @@ class Recorder:
         ``decision`` is the id of the decision in the log. Returns false if the Event is a repetition, or was
         dropped.
         """
-        note = cut(note, NOTE_LIMIT)
+        note = _fit(note, NOTE_LIMIT)
         key = (about, reason, note)
         series = self._known.get(key)
         now = self._clock()
@@ -183,13 +190,13 @@ class Recorder:
         namespace = about.namespace or self._namespace
         body: dict[str, Any] = {
             "metadata": {
-                "name": f"{about.name[:200]}.{self._new_id()[:13]}",
+                "name": f"{about.name[:200].rstrip('.-')}.{self._new_id()[:13]}",
                 "namespace": namespace,
                 **marked,
             },
             "eventTime": time,
             "reportingController": CONTROLLER,
-            "reportingInstance": self._identity[:128],
+            "reportingInstance": _fit(self._identity, 128),
             "action": "Allocate",
             "reason": event.reason,
             "type": event.kind,

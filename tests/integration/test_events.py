@@ -1,0 +1,48 @@
+"""The API server accepts the operator's Events, whatever their objects and notes are."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import time
+import uuid
+
+import pytest
+
+from e2e.cluster import PATIENCE, Cluster
+from sharing_affinity.runtime.client import Client, Login
+from sharing_affinity.runtime.events import About, Recorder
+from sharing_affinity.runtime.pacing import Pacer
+
+
+@pytest.mark.parametrize(
+    ("name", "note", "identity"),
+    [
+        pytest.param("a" * 199 + "-b", "waits", "me", id="name cut at a dash"),
+        pytest.param("a" * 199 + ".b", "waits", "me", id="name cut at a dot"),
+        pytest.param("pod", "網" * 900, "me", id="note of many bytes"),
+        pytest.param("pod", "waits", "ü" * 100, id="identity of many bytes"),
+    ],
+)
+async def test_an_event_is_stored(
+    control_plane: Cluster, namespace: str, name: str, note: str, identity: str
+) -> None:
+    async with Client(Login(str(control_plane.kubeconfig))) as client:
+        recorder = Recorder(
+            client,
+            pacer=Pacer(1000, 1000),
+            identity=identity,
+            namespace=namespace,
+            clock=time.monotonic,
+            wall=lambda: datetime.datetime.now(datetime.UTC),
+            new_id=lambda: str(uuid.uuid4()),
+        )
+        recorder.emit(About("Pod", namespace, name, "uid"), "Waiting", note)
+        writing = asyncio.create_task(recorder.run())
+        await recorder.flush(PATIENCE)
+        writing.cancel()
+        await asyncio.wait([writing])
+
+    (event,) = control_plane.request("GET", f"/apis/events.k8s.io/v1/namespaces/{namespace}/events")["items"]
+    assert event["regarding"]["name"] == name
+    assert event["note"].startswith(note[:300])
