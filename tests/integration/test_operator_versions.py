@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 
 import pytest
+from harness import quotas
 from harness.operator import (
     FINALIZER,
     RECORD,
@@ -108,9 +109,12 @@ def test_a_server_with_its_gates_off_is_refused_by_name() -> None:
     )
     try:
         done = command(install(cluster), "run", "--namespace", SYSTEM, "--http", "")
+        quotas.forbid_claims(cluster, "default")
+        with_quota = command(cluster.kubeconfig, "preflight")
     finally:
         cluster.down()
 
+    assert "DRAConsumableCapacity, DRADeviceTaints is off" in with_quota.stdout
     assert done.returncode == 3
     assert "feature gate DRAConsumableCapacity is off in the API server" in done.stderr
     assert "feature gate DRADeviceTaints is off in the API server" in done.stderr

@@ -3,11 +3,15 @@
 Reading feature gates needs special rights, but their effect is visible: if a gate is off, the server silently
 drops its fields. So a claim is created with ``dryRun=All`` in the operator's namespace and compared with the
 answer. Nothing is stored.
+
+Quotas and policies judge dry runs too. If they refuse the claim, an invalid claim is sent instead. The server
+validates before it asks them, and names only the invalid fields that it has not dropped.
 """
 
 from __future__ import annotations
 
 import asyncio
+import functools
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
@@ -25,6 +29,12 @@ FLOOR: Final = (1, 36)
 _PROBED: Final = {
     "DRAConsumableCapacity": ("spec", "devices", "requests", 0, "exactly", "capacity"),
     "DRADeviceTaints": ("spec", "devices", "requests", 0, "exactly", "tolerations"),
+}
+
+#: For each gate, the field of the invalid probe that the server names if the gate is on.
+_INVALID: Final = {
+    "DRAConsumableCapacity": "spec.devices.constraints[0].distinctAttribute",
+    "DRADeviceTaints": "spec.devices.requests[0].exactly.tolerations[0].key",
 }
 
 #: Verb, API group, version, resource, subresource.
@@ -142,7 +152,25 @@ def dropped_gates(answer: Any) -> list[str]:
 async def gates_off(client: Client, namespace: str) -> list[str]:
     """The needed feature gates that are off in the API server. Nothing is stored."""
     path = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
-    return dropped_gates(await client.request("POST", path, params={"dryRun": "All"}, body=probe(namespace)))
+    create = functools.partial(client.request, "POST", path, params={"dryRun": "All"})
+    try:
+        return dropped_gates(await create(body=probe(namespace)))
+    except ApiError:
+        try:
+            await create(body=_invalid_probe(namespace))
+        except ApiError as error:
+            # The constraint is invalid with any gates, so this is the answer of the validation.
+            if error.status == 422 and "spec.devices.constraints[0]" in error.message:
+                return [gate for gate, field in _INVALID.items() if field not in error.message]
+        raise
+
+
+def _invalid_probe(namespace: str) -> dict[str, Any]:
+    claim = probe(namespace)
+    devices = claim["spec"]["devices"]
+    devices["constraints"] = [{"distinctAttribute": "?"}]
+    devices["requests"][0]["exactly"]["tolerations"][0]["key"] = "?"
+    return claim
 
 
 async def _gates(client: Client, namespace: str) -> list[str]:
