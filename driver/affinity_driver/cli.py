@@ -54,7 +54,11 @@ def parser() -> argparse.ArgumentParser:
         help="publish slices before the kubelet accepts the driver",
     )
     add("--metrics-port", type=int, default=0, help="port for /metrics, /healthz and /readyz (default: none)")
-    add("--metrics-address", default="127.0.0.1", help="address for --metrics-port (default: %(default)s)")
+    add(
+        "--metrics-address",
+        default="127.0.0.1",
+        help="address for --metrics-port; empty: all IPv4 and IPv6 addresses (default: %(default)s)",
+    )
     add(
         "--log-format",
         choices=["auto", "json", "console"],

@@ -10,6 +10,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
 
+from sharing_affinity.listening import listen
+
 from .kubeletplugin.server import call
 from .kubeletplugin.sockets import LiveInstance
 from .proto import dra_v1_pb2, pluginregistration_v1_pb2
@@ -48,7 +50,9 @@ def serve(
         def log_message(self, format: str, *arguments: object) -> None:  # noqa: A002
             """Log nothing."""
 
-    server = ThreadingHTTPServer((address, port), Handler)
+    server = ThreadingHTTPServer((address, port), Handler, bind_and_activate=False)
+    server.socket.close()  # its own socket is for IPv4 only
+    server.socket = listen(address, port)
     server.daemon_threads = True
     thread = threading.Thread(target=server.serve_forever, name="http", daemon=True)
     thread.start()

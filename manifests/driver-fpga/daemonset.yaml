@@ -32,7 +32,8 @@ spec:
         - name: driver
           image: localhost/sharing-affinity/driver:0.1.0
           imagePullPolicy: IfNotPresent
-          args: [run, --log-format=json, --metrics-address=0.0.0.0, --metrics-port=8080]
+          # The empty address stands for all addresses, IPv4 and IPv6.
+          args: [run, --log-format=json, --metrics-address=, --metrics-port=8080]
           env:
             # Also for other commands in this pod, such as `affinity-driver status`.
             - name: DRIVER_PROFILE
@@ -40,10 +41,12 @@ spec:
             - name: NODE_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: spec.nodeName
             - name: POD_UID
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.uid
           ports:
             - name: metrics

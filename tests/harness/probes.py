@@ -6,6 +6,7 @@ A probe tries the tool that does the work, instead of looking at user id or plat
 from __future__ import annotations
 
 import shutil
+import socket
 import sys
 
 from e2e import backends, build, kind, probe, revisions, toolchain, versions
@@ -36,6 +37,15 @@ def no_go() -> str | None:
         toolchain.find_go()
     except ClusterError as error:
         return str(error).splitlines()[0]
+    return None
+
+
+def no_ipv6() -> str | None:
+    """Containers often have IPv6 turned off."""
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError as error:
+        return f"cannot listen on ::1: {error}"
     return None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
@@ -123,9 +124,10 @@ def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
     add(
         "--http",
         type=address,
-        default="0.0.0.0:8080",
+        default=":8080",
         metavar="HOST:PORT",
-        help="address of /healthz, /readyz and /metrics; empty: none" + _DEFAULT,
+        help="address of /healthz, /readyz and /metrics; no host: all IPv4 and IPv6 addresses; "
+        "empty: none" + _DEFAULT,
     )
     add(
         "--log-format",
@@ -218,7 +220,14 @@ def run(args: argparse.Namespace) -> int:
     except ValueError as error:
         raise CommandError(str(error)) from error
     logs.configure(args.log_format, args.log_level)
+    allow_any_user()
     return _serve(settings)
+
+
+def allow_any_user() -> None:
+    """Give kopf an identity, which it needs only for peering. Otherwise kopf looks up the user's name, and
+    fails under a UID that is not in /etc/passwd."""
+    os.environ.setdefault("POD_ID", "sharing-affinity")
 
 
 def _serve(settings: Any) -> int:

@@ -25,9 +25,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     add(
         "--listen",
         type=address,
-        default="0.0.0.0:9443",
+        default=":9443",
         metavar="HOST:PORT",
-        help="address for the API server's requests" + default,
+        help="address for the API server's requests; no host: all IPv4 and IPv6 addresses" + default,
     )
     add(
         "--service",
@@ -72,7 +72,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Run the webhook. Exit codes: 2 port in use, 3 no access, 1 failure."""
-    from sharing_affinity.cli.run import own_namespace
+    from sharing_affinity.cli.run import allow_any_user, own_namespace
     from sharing_affinity.runtime import logs
     from sharing_affinity.runtime.client import AccessError, ApiError, NoAnswerError
     from sharing_affinity.webhook import app
@@ -91,6 +91,7 @@ def run(args: argparse.Namespace) -> int:
         check=args.certificate_check,
     )
     logs.configure(args.log_format, args.log_level)
+    allow_any_user()
     try:
         app.main(settings)
     except (AccessError, ApiError, NoAnswerError) as error:

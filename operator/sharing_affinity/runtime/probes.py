@@ -7,9 +7,12 @@ date. Neither depends on leadership, so a standby is ready as well.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from aiohttp import web
 from prometheus_client import CollectorRegistry, generate_latest
+
+from sharing_affinity.listening import listen
 
 Problems = Callable[[], list[str]]
 
@@ -21,19 +24,19 @@ class Probes:
         self, address: str, *, unhealthy: Problems, unready: Problems, registry: CollectorRegistry
     ) -> None:
         host, _, port = address.rpartition(":")
-        self._host, self.port = host.strip("[]") or "0.0.0.0", int(port)
+        self._host, self.port = host, int(port)
         self._unhealthy, self._unready, self._registry = unhealthy, unready, registry
         self._runner: web.AppRunner | None = None
 
     async def start(self) -> None:
         """Listen. Raises OSError if the address is in use."""
         app = web.Application()
-        app.router.add_get("/healthz", lambda request: self._answer(self._unhealthy))
-        app.router.add_get("/readyz", lambda request: self._answer(self._unready))
+        app.router.add_get("/healthz", partial(self._answer, self._unhealthy))
+        app.router.add_get("/readyz", partial(self._answer, self._unready))
         app.router.add_get("/metrics", self._metrics)
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=1.0)
         await self._runner.setup()
-        site = web.TCPSite(self._runner, self._host, self.port)
+        site = web.SockSite(self._runner, listen(self._host, self.port))
         await site.start()
         addresses = self._runner.addresses
         if addresses:
@@ -44,7 +47,7 @@ class Probes:
         if self._runner is not None:
             await self._runner.cleanup()
 
-    async def _answer(self, problems: Problems) -> web.Response:
+    async def _answer(self, problems: Problems, request: web.Request) -> web.Response:
         found = problems()
         return web.Response(status=503 if found else 200, text="\n".join(found or ["ok"]) + "\n")
 

@@ -36,7 +36,7 @@ class Settings:
     #: Pending pods get the condition sharingaffinity.dev/ClaimsAllocated.
     pod_conditions: bool = True
     #: ``host:port`` of /healthz, /readyz and /metrics. Empty: no probes.
-    http: str = "0.0.0.0:8080"
+    http: str = ":8080"
     #: Seconds without a turn of the control loop after which /healthz fails.
     hung_after: float = 30.0
     drain: float = 5.0

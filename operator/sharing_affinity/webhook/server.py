@@ -17,6 +17,7 @@ import kopf
 import structlog
 from aiohttp import web
 
+from sharing_affinity.listening import listen
 from sharing_affinity.webhook.certificates import Material
 
 #: An AdmissionReview has the object twice, each with up to 1.5 MiB.
@@ -31,7 +32,7 @@ class Server:
 
     def __init__(self, address: str, listening: Callable[[int], None]) -> None:
         host, _, port = address.rpartition(":")
-        self._host, self._port = host.strip("[]") or "0.0.0.0", int(port)
+        self._host, self._port = host, int(port)
         self._listening = listening
         self._context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
 
@@ -56,11 +57,11 @@ class Server:
         runner = web.AppRunner(app, access_log=None, keepalive_timeout=KEEP_ALIVE, shutdown_timeout=5.0)
         await runner.setup()
         try:
-            site = web.TCPSite(runner, self._host, self._port, ssl_context=self._context)
+            site = web.SockSite(runner, listen(self._host, self._port), ssl_context=self._context)
             await site.start()
             port = runner.addresses[0][1]
             self._listening(port)
-            yield kopf.WebhookClientConfig(url=f"https://{self._host}:{port}")
+            yield kopf.WebhookClientConfig(url=site.name)
             await asyncio.Event().wait()
         finally:
             await runner.cleanup()
