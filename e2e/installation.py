@@ -81,6 +81,8 @@ class AsPods:
         return f"{name.rpartition(':')[0]}:{self._tag}" if self._tag else name
 
     def driver(self, *flags: str, profile: str = "nic") -> None:
+        if (self._manifests / "driver-namespace").exists():  # in older revisions each driver has it
+            self._apply("driver-namespace")
         self._apply(f"driver-{profile}", *flags)
         self._rollout("daemonset", f"affinity-driver-{profile}", DRIVER_NAMESPACE)
         product.wait_published(self._cluster, self._node.name, profile, "--no-affinity" not in flags)

@@ -93,6 +93,8 @@ class Product:
         """``kubectl apply -k`` of each folder under ``manifests/``, without the workloads in them, whose
         processes run here."""
         for overlay in overlays:
+            if overlay.startswith("driver-"):
+                self.cluster.apply(MANIFESTS / "driver-namespace/namespace.yaml")
             rendered = yaml.safe_load_all(self.cluster.kubectl("kustomize", str(MANIFESTS / overlay)))
             self.cluster.apply(*(obj for obj in rendered if obj and obj["kind"] not in WORKLOADS))
 

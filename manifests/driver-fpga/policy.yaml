@@ -9,16 +9,22 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   failurePolicy: Fail
+  # With all defaults: server-side apply compares this field as a whole.
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE, DELETE]
         resources: [resourceslices]
+        scope: "*"
       - apiGroups: [sharingaffinity.dev]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE, DELETE]
         resources: [sharingaffinityslices, sharingaffinityslices/status]
+        scope: "*"
   matchConditions:
     - name: is-the-driver
       expression: >-

@@ -4,10 +4,11 @@ import functools
 from typing import Any
 
 import pytest
+import yaml
 
 from e2e.cluster import Cluster, wait_for
 from e2e.images import archives
-from e2e.product import DRIVER_NAMESPACE
+from e2e.product import DRIVER_NAMESPACE, MANIFESTS, NAMESPACE
 
 pytestmark = pytest.mark.e2e
 
@@ -31,10 +32,28 @@ def test_operator_image_runs_its_program(two_nodes: Cluster, namespace: str) -> 
     assert application.command in output
 
 
+def test_operator_and_webhook_run_under_a_uid_without_a_name(two_nodes: Cluster) -> None:
+    """OpenShift assigns such a UID."""
+    two_nodes.load(archives.application_archive(archives.OPERATOR))
+    objects = list(yaml.safe_load_all(two_nodes.kubectl("kustomize", str(MANIFESTS / "overlays/default"))))
+    deployments = [one for one in objects if one["kind"] == "Deployment"]
+    for one in deployments:
+        one["spec"]["replicas"] = 1
+        one["spec"]["template"]["spec"]["securityContext"] |= {"runAsUser": 1000680000, "runAsGroup": 0}
+    two_nodes.apply(*objects)
+    try:
+        ready = two_nodes.kubectl("rollout", "status", "deployments", "-n", NAMESPACE, timeout=120)
+        assert ready.count("successfully rolled out") == len(deployments)
+    finally:
+        two_nodes.kubectl("delete", "validatingwebhookconfiguration", "sharing-affinity")
+        two_nodes.kubectl("delete", "deployments", "--all", "--cascade=foreground", "-n", NAMESPACE)
+
+
 def test_driver_runs_as_the_daemonset_of_the_manifests(two_nodes: Cluster) -> None:
     """Unchanged manifests, in-cluster credentials, kubelet's folders at their usual paths. Replacing the pods
     keeps the slices."""
     two_nodes.load(archives.application_archive(archives.DRIVER))
+    two_nodes.apply(MANIFESTS / "driver-namespace/namespace.yaml")
     kustomization = str(archives.ROOT / "manifests" / "driver-nic")
     two_nodes.kubectl("apply", "--server-side", "--kustomize", kustomization)
     try:

@@ -122,6 +122,7 @@ def driver_first(cluster: Cluster, pods: Pods) -> None:
     pods.undisturbed("keep-a2", "keep-b")
     # Other tests of the session may have installed it.
     uninstall(cluster, "driver-fpga")
+    uninstall(cluster, "driver-namespace")
     assert left(cluster) == []
 
 

@@ -1,8 +1,0 @@
-# Apart from the operator's, which is "restricted": drivers are node components and need the kubelet's folders.
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: sharing-affinity-drivers
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
-    pod-security.kubernetes.io/enforce: privileged
