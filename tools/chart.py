@@ -8,11 +8,17 @@ compares the two with the real helm.
 Names are fixed, since the product is installed once per cluster. The Namespace is not part of the chart: Helm
 needs it before it can install. Custom resource definitions are templates like all others, because Helm never
 upgrades those in a chart's folder `crds`; they are kept on uninstall, because all slices would go with them.
+
+`helm upgrade --reuse-values` renders new templates with the defaults of the old chart. So a template must
+render the manifests' setting when a value is absent.
+
+The pods that `sharing-affinity preflight` tries by default are written from the same source.
 """
 
 from __future__ import annotations
 
 import argparse
+import json
 import re
 import subprocess
 import sys
@@ -25,6 +31,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parent.parent
 CHART = Path("charts/sharing-affinity")
+PREFLIGHT = Path("operator/sharing_affinity/cli/_default_install.yaml")
 NAMESPACE = "sharing-affinity-system"
 #: Folder to the value that switches it off, if any.
 COMPONENTS = {
@@ -111,23 +118,52 @@ def files(kustomize: Kustomize) -> dict[Path, str]:
 
 def _template(document: Json) -> str:
     expressions = _Expressions()
+    metadata, enabled = document["metadata"], ""
+    name = metadata["name"].rpartition("-")[2]
+    if document["kind"] != "CustomResourceDefinition":
+        _metadata(metadata, expressions)
     match document["kind"]:
         case "CustomResourceDefinition":
-            document["metadata"].setdefault("annotations", {})["helm.sh/resource-policy"] = "keep"
+            metadata.setdefault("annotations", {})["helm.sh/resource-policy"] = "keep"
         case "Deployment":
-            _deployment(document, document["metadata"]["name"].rpartition("-")[2], expressions)
+            _deployment(document, name, expressions)
+        case "NetworkPolicy":
+            enabled = ".Values.networkPolicy.enabled"
+            _, api_server = document["spec"]["egress"]
+            api_server["ports"] = expressions.tree('include "sharing-affinity.apiServerPorts" . | trim')
+        case "ResourceQuota":
+            priority = f".Values.{name}.priorityClassName"
+            enabled = f'and {priority} (dig "enabled" true (.Values.resourceQuota | default dict))'
+            (scope,) = document["spec"]["scopeSelector"]["matchExpressions"]
+            scope["values"] = [expressions.scalar(f"quote {priority}")]
         case "ValidatingAdmissionPolicy":
-            for variable in document["spec"]["variables"]:
+            for variable in document["spec"].get("variables", ()):
                 if variable["name"] == "exemptNamespaces":
                     text = "printf \"'%s'\" .Values.policies.exemptNamespaces | quote"
                     variable["expression"] = expressions.scalar(text)
     text = yaml.dump(document, Dumper=_Dumper, sort_keys=False, width=10_000, allow_unicode=True)
     # Braces of Prometheus and Grafana are not Helm's.
     text = text.replace("{{", OPENING)
-    text = expressions.put_back(text).replace(NAMESPACE, "{{ .Release.Namespace }}")
-    if document["kind"] == "NetworkPolicy":
-        return f"{{{{- if .Values.networkPolicy.enabled }}}}\n{text}{{{{- end }}}}\n"
-    return text
+    text = expressions.put_back(text).replace(NAMESPACE, '{{ include "sharing-affinity.namespace" . }}')
+    return f"{{{{- if {enabled} }}}}\n{text}{{{{- end }}}}\n" if enabled else text
+
+
+def _merged(*layers: Json | str) -> str:
+    """Build the expression that merges mappings of the manifests and values. Later layers win."""
+    terms = (
+        f"({layer} | default dict)" if isinstance(layer, str) else f"(fromJson `{json.dumps(layer)}`)"
+        for layer in layers
+        if layer
+    )
+    return f"mergeOverwrite (dict) {' '.join(terms)}"
+
+
+def _metadata(metadata: Json, expressions: _Expressions, pod_values: str = "") -> None:
+    """Add the user's labels and annotations. The manifests' own win, because selectors need them."""
+    for key in ("labels", "annotations"):
+        of_pods = pod_values and f"{pod_values}.pod{key.title()}"
+        merged = _merged(f".Values.common{key.title()}", of_pods, metadata.pop(key, {}))
+        metadata[expressions.optional(key, merged)] = None
 
 
 def _deployment(document: Json, name: str, expressions: _Expressions) -> None:
@@ -136,26 +172,45 @@ def _deployment(document: Json, name: str, expressions: _Expressions) -> None:
     (container,) = pod["containers"]
     spec["replicas"] = expressions.scalar(f"{values}.replicas")
     pod["priorityClassName"] = expressions.scalar(f"{values}.priorityClassName")
-    container["image"] = expressions.scalar(
-        'printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote'
-    )
+    container["image"] = expressions.scalar('include "sharing-affinity.image" . | quote')
     container["imagePullPolicy"] = expressions.scalar(".Values.image.pullPolicy")
     container["resources"] = expressions.tree(f"toYaml {values}.resources")
     container["args"] = expressions.tree(f'include "sharing-affinity.{name}Args" .')
     for key in PLACEMENT:
         pod[expressions.optional(key, f"{values}.{key}")] = None
-    pod[expressions.optional("imagePullSecrets", ".Values.image.pullSecrets")] = None
+    secrets = 'include "sharing-affinity.pullSecrets" . | fromYamlArray'
+    pod[expressions.optional("imagePullSecrets", secrets)] = None
+    _metadata(spec["template"]["metadata"], expressions, values)
+    for owner, value in ((pod, "podSecurityContext"), (container, "securityContext")):
+        merged = _merged(owner["securityContext"], f"{values}.{value}")
+        owner["securityContext"] = expressions.tree(f"{merged} | toYaml")
+
+
+def _default_install(kustomize: Kustomize) -> str:
+    """Select the objects that `preflight` reads. They have no namespace, so that its flag applies."""
+    documents = yaml.safe_load_all(kustomize(ROOT / "manifests/overlays/default"))
+    kept = [one for one in documents if one["kind"] in ("Deployment", "ResourceQuota", "NetworkPolicy")]
+    for one in kept:
+        del one["metadata"]["namespace"]
+    header = "# Made by tools/chart.py from manifests/overlays/default: change it there.\n"
+    return header + yaml.safe_dump_all(kept, default_flow_style=None, width=110)
+
+
+def _generated(kustomize: Kustomize) -> dict[Path, str]:
+    """Make all files, by path below the repository."""
+    templates = {CHART / path: text for path, text in files(kustomize).items()}
+    return {**templates, PREFLIGHT: _default_install(kustomize)}
 
 
 def differences(kustomize: Kustomize) -> list[str]:
     """What is not as it would be made; empty when the chart is up to date."""
-    wanted = files(kustomize)
-    found = {path.relative_to(ROOT / CHART) for path in (ROOT / CHART / "templates").glob("*.yaml")}
-    stale = [f"{CHART / path} is not made from anything" for path in sorted(found - set(wanted))]
+    wanted = _generated(kustomize)
+    found = {path.relative_to(ROOT) for path in (ROOT / CHART / "templates").glob("*.yaml")}
+    stale = [f"{path} is not made from anything" for path in sorted(found - set(wanted))]
     for path, text in wanted.items():
-        target = ROOT / CHART / path
+        target = ROOT / path
         if not target.exists() or target.read_text() != text:
-            stale.append(f"{CHART / path} is out of date: python -m tools.chart")
+            stale.append(f"{path} is out of date: python -m tools.chart")
     return stale
 
 
@@ -181,8 +236,8 @@ def main(argv: list[str] | None = None) -> int:
         stale = differences(kustomize)
         print("\n".join(stale) or "the chart is up to date")
         return 1 if stale else 0
-    for path, text in files(kustomize).items():
-        target = ROOT / CHART / path
+    for path, text in _generated(kustomize).items():
+        target = ROOT / path
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(text)
     return 0

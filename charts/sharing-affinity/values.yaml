@@ -1,10 +1,19 @@
 # The defaults render what manifests/overlays/default applies.
 
+# Namespace of the operator and the webhook. It must exist. Empty: the namespace of the release.
+namespaceOverride: ""
+# Labels of all objects and pods, except the custom resource definitions.
+commonLabels: {}
+# Annotations of the same objects.
+commonAnnotations: {}
+
 image:
+  # The image of the operator and the webhook, without its tag.
   repository: localhost/sharing-affinity/operator
   # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
+  # Secrets for the registry, each as `NAME` or `{name: NAME}`.
   pullSecrets: []
 
 operator:
@@ -23,6 +32,14 @@ operator:
   nodeSelector: {}
   tolerations: []
   affinity: {}
+  # debug, info, warning or error. Empty: info.
+  logLevel: ""
+  podLabels: {}
+  podAnnotations: {}
+  # Merged into the pod's securityContext, which has runAsNonRoot and the default seccomp profile.
+  podSecurityContext: {}
+  # Merged into the container's securityContext, which has a read-only file system and no capabilities.
+  securityContext: {}
 
 # Refuses invalid SharingAffinitySlices. Without it, their conditions show the same problems.
 webhook:
@@ -37,6 +54,14 @@ webhook:
   nodeSelector: {}
   tolerations: []
   affinity: {}
+  # debug, info, warning or error. Empty: info.
+  logLevel: ""
+  podLabels: {}
+  podAnnotations: {}
+  # Merged into the pod's securityContext, which has runAsNonRoot and the default seccomp profile.
+  podSecurityContext: {}
+  # Merged into the container's securityContext, which has a read-only file system and no capabilities.
+  securityContext: {}
 
 # Admission policies that keep users from bypassing the operator.
 policies:
@@ -45,6 +70,12 @@ policies:
   exemptNamespaces: ""
 
 networkPolicy:
+  enabled: true
+  # TCP ports that the pods may connect to. `kubectl get endpointslice kubernetes -n default` shows the API server's.
+  apiServerPorts: [443, 6443]
+
+# ResourceQuotas without a limit for the pods' priority classes. GKE creates no pods without them.
+resourceQuota:
   enabled: true
 
 # ServiceMonitor, PrometheusRule and the Grafana dashboard; needs the Prometheus operator's definitions.

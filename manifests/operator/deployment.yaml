@@ -21,9 +21,8 @@ spec:
       # A stop drains writes for 5 s and releases the lease.
       terminationGracePeriodSeconds: 30
       securityContext:
+        # No runAsUser: OpenShift assigns a UID, and elsewhere the image names one.
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:

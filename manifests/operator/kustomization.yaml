@@ -4,5 +4,6 @@ kind: Kustomization
 resources:
   - ../../crds
   - access
+  - quota.yaml
   - deployment.yaml
   - networkpolicy.yaml

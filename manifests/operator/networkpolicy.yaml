@@ -14,7 +14,7 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
     - ports:
-        - port: http
+        - {port: http, protocol: TCP}
   egress:
     - ports:
         - {port: 53, protocol: UDP}

@@ -17,12 +17,17 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   failurePolicy: Fail
+  # With all defaults: server-side apply compares this field as a whole.
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
         resources: [resourceclaims]
+        scope: "*"
   variables:
     # Namespaces, comma-separated, whose claims may tolerate the taint, to debug a device without the operator.
     - name: exemptNamespaces
@@ -65,11 +70,15 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
         resources: [resourceclaimtemplates]
+        scope: "*"
   variables:
     # Namespaces, comma-separated, whose claims may tolerate the taint, to debug a device without the operator.
     - name: exemptNamespaces
@@ -116,11 +125,15 @@ spec:
     apiVersion: v1
     kind: ConfigMap
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
         resources: [resourceclaims, resourceclaimtemplates]
+        scope: "*"
   variables:
     # Namespaces, comma-separated, whose claims may tolerate the taint, to debug a device without the operator.
     - name: exemptNamespaces

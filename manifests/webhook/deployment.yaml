@@ -19,9 +19,8 @@ spec:
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 30
       securityContext:
+        # No runAsUser: OpenShift assigns a UID, and elsewhere the image names one.
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:

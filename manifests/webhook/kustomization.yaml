@@ -6,6 +6,7 @@ resources:
   - rbac.yaml
   - secret.yaml
   - service.yaml
+  - quota.yaml
   - deployment.yaml
   - networkpolicy.yaml
   - configuration.yaml

@@ -14,9 +14,9 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
     - ports:
-        - port: admission
+        - {port: admission, protocol: TCP}
     - ports:
-        - port: http
+        - {port: http, protocol: TCP}
   egress:
     - ports:
         - {port: 53, protocol: UDP}

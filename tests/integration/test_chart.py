@@ -51,8 +51,10 @@ def run(*command: str, check: bool = True) -> str:
     return done.stderr
 
 
-def rendered(helm: str, *flags: str, namespace: str = chart.NAMESPACE) -> dict[Key, Json]:
-    command = ["template", "sharing-affinity", str(CHART), "--namespace", namespace]
+def rendered(
+    helm: str, *flags: str, namespace: str = chart.NAMESPACE, source: Path = CHART
+) -> dict[Key, Json]:
+    command = ["template", "sharing-affinity", str(source), "--namespace", namespace]
     found = by_key(run(helm, *command, "--kube-version", "1.37.0", *flags))
     for (kind, _, _), document in found.items():
         if kind == "CustomResourceDefinition":
@@ -145,10 +147,76 @@ def test_values(helm: str, home: None, tmp_path: Path) -> None:
         assert variables["exemptNamespaces"] == "'debug,lab'"
 
 
+def pod_of(found: dict[Key, Json], part: str) -> Json:
+    return found["Deployment", chart.NAMESPACE, f"sharing-affinity-{part}"]["spec"]["template"]
+
+
+def test_labels_and_annotations(helm: str, home: None) -> None:
+    found = rendered(
+        helm,
+        "--set=monitoring.enabled=true,commonLabels.team=net,commonAnnotations.owner=ops",
+        "--set=operator.podLabels.tier=core,operator.podAnnotations.owner=me",
+        r"--set=operator.podLabels.app\.kubernetes\.io/name=other",
+    )
+    objects = [one for key, one in found.items() if key[0] != "CustomResourceDefinition"]
+    for one in (*objects, pod_of(found, "webhook")):
+        assert one["metadata"]["labels"]["team"] == "net"
+        assert one["metadata"]["annotations"]["owner"] == "ops"
+    own = pod_of(rendered(helm), "operator")["metadata"]["labels"]
+    labels = {**own, "team": "net", "tier": "core"}
+    assert pod_of(found, "operator")["metadata"] == {"labels": labels, "annotations": {"owner": "me"}}
+
+
+@pytest.mark.parametrize("part", ["operator", "webhook"])
+def test_settings_of_a_part(helm: str, home: None, part: str) -> None:
+    found = rendered(
+        helm,
+        f"--set-json={part}.podSecurityContext.runAsUser=1000680000",
+        f"--set={part}.securityContext.readOnlyRootFilesystem=false,{part}.logLevel=debug",
+        f"--set={part}.priorityClassName=high,networkPolicy.apiServerPorts={{16443}},image.pullSecrets={{pull}}",
+    )
+    wanted = pod_of(rendered(helm), part)["spec"]
+    wanted |= {"priorityClassName": "high", "imagePullSecrets": [{"name": "pull"}]}
+    wanted["securityContext"]["runAsUser"] = 1000680000
+    wanted["containers"][0]["securityContext"]["readOnlyRootFilesystem"] = False
+    wanted["containers"][0]["args"].append("--log-level=debug")
+    assert pod_of(found, part)["spec"] == wanted
+    name = (chart.NAMESPACE, f"sharing-affinity-{part}")
+    assert found["NetworkPolicy", *name]["spec"]["egress"][1]["ports"] == [{"port": 16443, "protocol": "TCP"}]
+    assert found["ResourceQuota", *name]["spec"]["scopeSelector"]["matchExpressions"][0]["values"] == ["high"]
+    for value in ("resourceQuota.enabled=false", f"{part}.priorityClassName="):
+        assert ("ResourceQuota", *name) not in rendered(helm, "--set", value)
+
+
+@pytest.mark.parametrize("flag", ["--set", "--set-json"])
+def test_a_tag_can_be_a_number(helm: str, home: None, flag: str) -> None:
+    (container,) = pod_of(rendered(helm, flag, "image.tag=20260101"), "operator")["spec"]["containers"]
+    assert container["image"].endswith("/operator:20260101")
+
+
+def test_as_a_subchart(helm: str, home: None, tmp_path: Path) -> None:
+    parent = tmp_path / "parent"
+    shutil.copytree(CHART, parent / "charts/sharing-affinity")
+    needs = {"name": "sharing-affinity", "version": "*", "alias": "sharing", "condition": "sharing.enabled"}
+    about = {"apiVersion": "v2", "name": "parent", "version": "9.0.0", "dependencies": [needs]}
+    (parent / "Chart.yaml").write_text(yaml.safe_dump(about))
+    values = f"--set=global.region=eu,sharing.enabled=true,sharing.namespaceOverride={chart.NAMESPACE}"
+    assert rendered(helm, values, source=parent, namespace="platform") == rendered(helm)
+    assert rendered(helm, "--set=sharing.enabled=false", source=parent) == {}
+
+
+def test_the_values_of_an_early_chart_are_enough(helm: str, home: None, tmp_path: Path) -> None:
+    shutil.copytree(CHART, tmp_path / "chart")
+    shutil.copy(ROOT / "tests/data/early_chart_values.yaml", tmp_path / "chart/values.yaml")
+    assert rendered(helm, source=tmp_path / "chart") == rendered(helm)
+
+
 def test_a_mistyped_value_is_refused(helm: str, home: None) -> None:
     command = [helm, "template", "sharing-affinity", str(CHART)]
     assert "webhok" in run(*command, "--set", "webhok.enabled=false", check=False)
     assert "featureGates" in run(*command, "--set", "operator.featureGates.DRASharing=true", check=False)
+    assert "pullSecrets" in run(*command, "--set", "image.pullSecrets[0].secret=pull", check=False)
+    assert "apiServerPorts" in run(*command, "--set", "networkPolicy.apiServerPorts={70000}", check=False)
     assert "1.36" in run(*command, "--kube-version", "1.35.9", check=False)
 
 

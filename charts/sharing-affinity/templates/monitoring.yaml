@@ -2059,20 +2059,30 @@ data:
     }
 kind: ConfigMap
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
-    grafana_dashboard: '1'
   name: sharing-affinity-dashboard
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity", "grafana_dashboard": "1"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  labels:
-    app.kubernetes.io/name: sharing-affinity-metrics
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-metrics
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/name": "sharing-affinity-metrics", "app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   clusterIP: None
   ports:
@@ -2086,10 +2096,16 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   groups:
   - interval: 30s
@@ -2267,10 +2283,16 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   endpoints:
   - interval: 15s

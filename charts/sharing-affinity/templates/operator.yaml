@@ -1,19 +1,54 @@
 {{- /* Made by tools/chart.py from manifests/operator: change it there. */ -}}
+{{- if and .Values.operator.priorityClassName (dig "enabled" true (.Values.resourceQuota | default dict)) }}
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: sharing-affinity-operator
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  scopeSelector:
+    matchExpressions:
+    - operator: In
+      scopeName: PriorityClass
+      values:
+      - {{ quote .Values.operator.priorityClassName }}
+{{- end }}
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -50,9 +85,15 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-admin
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 rules:
 - apiGroups:
   - sharingaffinity.dev
@@ -100,9 +141,15 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 rules:
 - apiGroups:
   - resource.k8s.io
@@ -209,10 +256,15 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
-    rbac.authorization.k8s.io/aggregate-to-view: 'true'
   name: sharing-affinity-view
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity", "rbac.authorization.k8s.io/aggregate-to-view": "true"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 rules:
 - apiGroups:
   - sharingaffinity.dev
@@ -246,10 +298,16 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -257,14 +315,20 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -272,16 +336,21 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  labels:
-    app.kubernetes.io/name: sharing-affinity-operator
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/name": "sharing-affinity-operator", "app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   replicas: {{ .Values.operator.replicas }}
   selector:
@@ -289,13 +358,18 @@ spec:
       app.kubernetes.io/name: sharing-affinity-operator
   template:
     metadata:
+      {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (.Values.operator.podLabels | default dict) (fromJson `{"app.kubernetes.io/name": "sharing-affinity-operator", "app.kubernetes.io/part-of": "sharing-affinity"}`) }}
       labels:
-        app.kubernetes.io/name: sharing-affinity-operator
-        app.kubernetes.io/part-of: sharing-affinity
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (.Values.operator.podAnnotations | default dict) }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       containers:
       - args: {{- include "sharing-affinity.operatorArgs" . | nindent 8 }}
-        image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+        image: {{ include "sharing-affinity.image" . | quote }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
         livenessProbe:
           failureThreshold: 6
@@ -315,12 +389,7 @@ spec:
           periodSeconds: 5
           timeoutSeconds: 5
         resources: {{- toYaml .Values.operator.resources | nindent 10 }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{- mergeOverwrite (dict) (fromJson `{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "readOnlyRootFilesystem": true}`) (.Values.operator.securityContext | default dict) | toYaml | nindent 10 }}
         startupProbe:
           failureThreshold: 60
           httpGet:
@@ -331,12 +400,7 @@ spec:
         - mountPath: /tmp
           name: tmp
       priorityClassName: {{ .Values.operator.priorityClassName }}
-      securityContext:
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
+      securityContext: {{- mergeOverwrite (dict) (fromJson `{"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}}`) (.Values.operator.podSecurityContext | default dict) | toYaml | nindent 8 }}
       serviceAccountName: sharing-affinity-operator
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
@@ -363,7 +427,7 @@ spec:
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.image.pullSecrets }}
+      {{- with include "sharing-affinity.pullSecrets" . | fromYamlArray }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -371,10 +435,16 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   maxUnavailable: 1
   selector:
@@ -385,9 +455,15 @@ spec:
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-leader-election
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   distinguisherMethod:
     type: ByUser
@@ -399,7 +475,7 @@ spec:
     - apiGroups:
       - coordination.k8s.io
       namespaces:
-      - {{ .Release.Namespace }}
+      - {{ include "sharing-affinity.namespace" . }}
       resources:
       - leases
       verbs:
@@ -410,14 +486,20 @@ spec:
     - kind: ServiceAccount
       serviceAccount:
         name: sharing-affinity-operator
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   distinguisherMethod:
     type: ByUser
@@ -444,16 +526,22 @@ spec:
     - kind: ServiceAccount
       serviceAccount:
         name: sharing-affinity-operator
-        namespace: {{ .Release.Namespace }}
+        namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 {{- if .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   egress:
   - ports:
@@ -461,14 +549,11 @@ spec:
       protocol: UDP
     - port: 53
       protocol: TCP
-  - ports:
-    - port: 443
-      protocol: TCP
-    - port: 6443
-      protocol: TCP
+  - ports: {{- include "sharing-affinity.apiServerPorts" . | trim | nindent 4 }}
   ingress:
   - ports:
     - port: http
+      protocol: TCP
   podSelector:
     matchLabels:
       app.kubernetes.io/name: sharing-affinity-operator

@@ -3,12 +3,21 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-fence-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - resource.k8s.io
@@ -19,6 +28,7 @@ spec:
       - UPDATE
       resources:
       - resourceclaims
+      scope: '*'
   validations:
   - expression: |-
       variables.exempt || variables.unchanged || variables.requests.all(r, r.?tolerations.orValue([]).all(t,
@@ -43,12 +53,21 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-fence-classes
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   failurePolicy: Ignore
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - resource.k8s.io
@@ -60,6 +79,7 @@ spec:
       resources:
       - resourceclaims
       - resourceclaimtemplates
+      scope: '*'
   paramKind:
     apiVersion: v1
     kind: ConfigMap
@@ -92,12 +112,21 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-fence-templates
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - resource.k8s.io
@@ -108,6 +137,7 @@ spec:
       - UPDATE
       resources:
       - resourceclaimtemplates
+      scope: '*'
   validations:
   - expression: |-
       variables.exempt || variables.unchanged || variables.requests.all(r, r.?tolerations.orValue([]).all(t,
@@ -132,13 +162,19 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator-rules
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   failurePolicy: Fail
   matchConditions:
-  - expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:sharing-affinity-operator'
+  - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
     name: is-the-operator
   matchConstraints:
     resourceRules:
@@ -165,9 +201,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-record-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -192,7 +234,7 @@ spec:
     message: annotations sharingaffinity.dev/ on claims are written by the sharing-affinity operator alone
     reason: Forbidden
   variables:
-  - expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:sharing-affinity-operator'
+  - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
     name: operator
   - expression: 'oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}'
     name: before
@@ -202,9 +244,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-record-templates
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -231,9 +279,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-fence-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   policyName: sharing-affinity-fence-claims
   validationActions:
@@ -242,13 +296,19 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-fence-classes
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   paramRef:
     name: sharing-affinity-fenced-classes
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ include "sharing-affinity.namespace" . }}
     parameterNotFoundAction: Allow
   policyName: sharing-affinity-fence-classes
   validationActions:
@@ -257,9 +317,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-fence-templates
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   policyName: sharing-affinity-fence-templates
   validationActions:
@@ -268,9 +334,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-operator-rules
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   policyName: sharing-affinity-operator-rules
   validationActions:
@@ -279,9 +351,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-record-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   policyName: sharing-affinity-record-claims
   validationActions:
@@ -290,9 +368,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-record-templates
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   policyName: sharing-affinity-record-templates
   validationActions:

@@ -1,20 +1,55 @@
 {{- /* Made by tools/chart.py from manifests/webhook: change it there. */ -}}
 {{- if .Values.webhook.enabled }}
+{{- if and .Values.webhook.priorityClassName (dig "enabled" true (.Values.resourceQuota | default dict)) }}
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: sharing-affinity-webhook
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  scopeSelector:
+    matchExpressions:
+    - operator: In
+      scopeName: PriorityClass
+      values:
+      - {{ quote .Values.webhook.priorityClassName }}
+{{- end }}
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 rules:
 - apiGroups:
   - ''
@@ -29,9 +64,15 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 rules:
 - apiGroups:
   - sharingaffinity.dev
@@ -53,10 +94,16 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -64,14 +111,20 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -79,25 +132,36 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 type: Opaque
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  labels:
-    app.kubernetes.io/name: sharing-affinity-webhook
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/name": "sharing-affinity-webhook", "app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   ports:
   - name: admission
@@ -109,11 +173,16 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  labels:
-    app.kubernetes.io/name: sharing-affinity-webhook
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/name": "sharing-affinity-webhook", "app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   replicas: {{ .Values.webhook.replicas }}
   selector:
@@ -121,13 +190,18 @@ spec:
       app.kubernetes.io/name: sharing-affinity-webhook
   template:
     metadata:
+      {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (.Values.webhook.podLabels | default dict) (fromJson `{"app.kubernetes.io/name": "sharing-affinity-webhook", "app.kubernetes.io/part-of": "sharing-affinity"}`) }}
       labels:
-        app.kubernetes.io/name: sharing-affinity-webhook
-        app.kubernetes.io/part-of: sharing-affinity
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (.Values.webhook.podAnnotations | default dict) }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       containers:
       - args: {{- include "sharing-affinity.webhookArgs" . | nindent 8 }}
-        image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+        image: {{ include "sharing-affinity.image" . | quote }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
         livenessProbe:
           failureThreshold: 6
@@ -149,12 +223,7 @@ spec:
           periodSeconds: 5
           timeoutSeconds: 5
         resources: {{- toYaml .Values.webhook.resources | nindent 10 }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{- mergeOverwrite (dict) (fromJson `{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "readOnlyRootFilesystem": true}`) (.Values.webhook.securityContext | default dict) | toYaml | nindent 10 }}
         startupProbe:
           failureThreshold: 60
           httpGet:
@@ -165,12 +234,7 @@ spec:
         - mountPath: /tmp
           name: tmp
       priorityClassName: {{ .Values.webhook.priorityClassName }}
-      securityContext:
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
+      securityContext: {{- mergeOverwrite (dict) (fromJson `{"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}}`) (.Values.webhook.podSecurityContext | default dict) | toYaml | nindent 8 }}
       serviceAccountName: sharing-affinity-webhook
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
@@ -199,7 +263,7 @@ spec:
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.image.pullSecrets }}
+      {{- with include "sharing-affinity.pullSecrets" . | fromYamlArray }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -207,10 +271,16 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   maxUnavailable: 1
   selector:
@@ -222,10 +292,16 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity-webhook
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   egress:
   - ports:
@@ -233,16 +309,14 @@ spec:
       protocol: UDP
     - port: 53
       protocol: TCP
-  - ports:
-    - port: 443
-      protocol: TCP
-    - port: 6443
-      protocol: TCP
+  - ports: {{- include "sharing-affinity.apiServerPorts" . | trim | nindent 4 }}
   ingress:
   - ports:
     - port: admission
+      protocol: TCP
   - ports:
     - port: http
+      protocol: TCP
   podSelector:
     matchLabels:
       app.kubernetes.io/name: sharing-affinity-webhook
@@ -254,16 +328,22 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
-  labels:
-    app.kubernetes.io/part-of: sharing-affinity
   name: sharing-affinity
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 webhooks:
 - admissionReviewVersions:
   - v1
   clientConfig:
     service:
       name: sharing-affinity-webhook
-      namespace: {{ .Release.Namespace }}
+      namespace: {{ include "sharing-affinity.namespace" . }}
       path: /slices
       port: 443
   failurePolicy: Ignore
