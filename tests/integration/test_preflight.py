@@ -8,9 +8,11 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
+from harness import quotas
 
-from e2e.cluster import Cluster
+from e2e.cluster import Cluster, wait_for
 from e2e.product import MANIFESTS
 from sharing_affinity.cli import _preflight, main
 
@@ -18,9 +20,9 @@ Json = dict[str, Any]
 FENCE = {"key": "sharingaffinity.dev/managed", "operator": "Exists"}
 
 
-def findings(kubeconfig: Path) -> list[Json]:
+def findings(kubeconfig: Path, *flags: str) -> list[Json]:
     with contextlib.redirect_stdout(io.StringIO()) as text:
-        code = main(["preflight", f"--kubeconfig={kubeconfig}", "-o", "json"])
+        code = main(["preflight", f"--kubeconfig={kubeconfig}", "-o", "json", *flags])
     found: list[Json] = json.loads(text.getvalue())["findings"]
     assert code == int(any(finding["verdict"] == "wrong" for finding in found))
     return found
@@ -46,7 +48,7 @@ def test_claims_that_the_policies_refuse(own_control_plane: Cluster) -> None:
     )
     assert refused == ["ResourceClaim default/tolerant", "ResourceClaimTemplate default/template"]
     others = {finding["check"]: finding["verdict"] for finding in found if finding["check"] != "claims"}
-    assert others == {"API server": "ok", "feature gates": "ok", "permissions": "ok"}
+    assert others == {"API server": "ok", "feature gates": "ok", "permissions": "ok", "pods": "ok"}
 
 
 def test_a_user_who_may_not_install(control_plane: Cluster) -> None:
@@ -55,6 +57,7 @@ def test_a_user_who_may_not_install(control_plane: Cluster) -> None:
     (finding,) = (one for one in findings(account) if one["check"] == "permissions")
     assert finding["verdict"] == "wrong"
     assert "create customresourcedefinitions.apiextensions.k8s.io" in finding["found"]
+    assert [one["verdict"] for one in findings(account) if one["check"] == "pods"] == ["unknown"]
 
 
 def test_permissions_are_those_of_the_manifests(control_plane: Cluster) -> None:
@@ -64,3 +67,68 @@ def test_permissions_are_those_of_the_manifests(control_plane: Cluster) -> None:
     core = {("", path[1], path[2]) for path in paths if len(path) == 4}
     grouped = {tuple(path[1:4]) for path in paths if len(path) == 5}
     assert core | grouped == set(_preflight.INSTALLED)
+
+
+def wrong(cluster: Cluster, check: str, *flags: str) -> list[str]:
+    found = findings(cluster.kubeconfig, *flags)
+    return [f"{f['found']}; {f['remedy']}" for f in found if (f["check"], f["verdict"]) == (check, "wrong")]
+
+
+@pytest.mark.parametrize(
+    ("resource", "little", "enough"), [("pods", "3", "4"), ("limits.memory", "1Gi", "1536Mi")]
+)
+def test_a_quota_for_some_of_the_replicas(
+    control_plane: Cluster, namespace: str, resource: str, little: str, enough: str
+) -> None:
+    quotas.limit(control_plane, namespace, {resource: little})
+    (found,) = wrong(control_plane, "quota", "-n", namespace)
+    assert f"raise it to {enough} " in found
+    quotas.limit(control_plane, namespace, {resource: enough})
+    assert wrong(control_plane, "quota", "-n", namespace) == []
+
+
+def test_a_quota_that_demands_cpu_limits(control_plane: Cluster, namespace: str) -> None:
+    quotas.limit(control_plane, namespace, {"limits.cpu": "10"})
+    wait_for("the quota", lambda: wrong(control_plane, "pods", "-n", namespace))
+    operator, webhook = wrong(control_plane, "pods", "-n", namespace)
+    assert "must specify limits.cpu for: operator" in operator
+    assert "must specify limits.cpu for: webhook" in webhook
+
+
+def test_tainted_nodes_and_an_unusual_api_server_port(own_control_plane: Cluster, tmp_path: Path) -> None:
+    cluster = own_control_plane
+    cluster.add_node("gpu", taints=[{"key": "gpu", "effect": "NoSchedule"}])
+    # An API server on loopback does not publish its port.
+    cluster.apply(
+        {
+            "apiVersion": "discovery.k8s.io/v1",
+            "kind": "EndpointSlice",
+            "metadata": {"name": "kubernetes", "namespace": "default"},
+            "addressType": "IPv4",
+            "ports": [{"name": "https", "port": 16443}],
+        }
+    )
+    assert len(wrong(cluster, "nodes")) == 2
+    assert ["port 16443" in found for found in wrong(cluster, "network")] == [True, True]
+
+    cluster.add_node("plain")
+    manifests = tmp_path / "install.yaml"
+    rendered = cluster.kubectl("kustomize", str(MANIFESTS / "overlays/default"))
+    manifests.write_text(rendered.replace("port: 6443", "port: 16443"))
+    assert "wrong" not in {one["verdict"] for one in findings(cluster.kubeconfig, f"--manifests={manifests}")}
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("", "no Deployment or DaemonSet"),
+        ("operator: {replicas: 1}", "kind is missing"),
+        ("{kind: Deployment, spec: {replicas: two}}", "spec.replicas"),
+    ],
+)
+def test_bad_manifests(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, problem: str) -> None:
+    (tmp_path / "bad.yaml").write_text(text)
+    assert (
+        main(["preflight", f"--manifests={tmp_path / 'bad.yaml'}", f"--kubeconfig={tmp_path / 'none'}"]) == 2
+    )
+    assert problem in capsys.readouterr().err

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from sharing_affinity.cli import _admission
+from sharing_affinity.cli import _admission, _preflight_pods
 from sharing_affinity.cli._doctor import OK, UNKNOWN, WRONG, Finding, runtimes, version
 
 if TYPE_CHECKING:
+    from sharing_affinity.cli._workloads import Workload
     from sharing_affinity.runtime.client import Client
 
 INSTALLED: Final = (
@@ -27,7 +28,7 @@ _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 """Annotation of claims that come from a template."""
 
 
-async def check(client: Client) -> list[Finding]:
+async def check(client: Client, workloads: Sequence[Workload] = ()) -> list[Finding]:
     """All findings, good and bad."""
     findings = [await version(client)]
     if findings[0].verdict == WRONG:
@@ -35,6 +36,10 @@ async def check(client: Client) -> list[Finding]:
     for name, found in (
         ("feature gates", _gates(client)),
         ("permissions", _permissions(client)),
+        ("pods", _preflight_pods.admission(client, workloads)),
+        ("quota", _preflight_pods.quotas(client, workloads)),
+        ("nodes", _preflight_pods.nodes(client, workloads)),
+        ("network", _preflight_pods.network(client, workloads)),
         ("runtime", runtimes(client)),
         ("claims", _claims(client)),
     ):

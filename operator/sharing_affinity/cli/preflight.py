@@ -7,11 +7,13 @@ The operator makes some of these checks again when it starts; ``doctor`` is for 
 from __future__ import annotations
 
 import argparse
+import re
 
 _EPILOG = """\
 examples:
   sharing-affinity preflight
   sharing-affinity preflight --context production -o json
+  helm template CHART -n NAMESPACE | sharing-affinity preflight --manifests -
 
 Exit code: 0 if nothing is wrong, 1 if something is.
 """
@@ -24,16 +26,39 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "preflight",
         help="check a cluster before an install or upgrade",
         description="Check a cluster before an install or upgrade: Kubernetes version, feature gates, your "
-        "permissions, container runtimes, and claims that the admission policies refuse. Nothing is changed.",
+        "permissions, rules and quotas that would stop the pods, container runtimes, and claims that the "
+        "admission policies refuse. Nothing is changed.",
         epilog=_EPILOG,
+    )
+    parser.add_argument(
+        "-n",
+        "--namespace",
+        type=_namespace,
+        default="sharing-affinity-system",
+        help="namespace of the install, unless --manifests names one (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--manifests",
+        action="append",
+        default=[],
+        metavar="FILE",
+        help="check the pods of this output of helm template or kubectl kustomize; - for standard input; "
+        "repeatable (default: the pods of the default install)",
     )
     _arguments.add_output(parser)
     _arguments.add_cluster(parser)
 
 
-def run(args: argparse.Namespace) -> int:
-    """0: nothing is wrong; 1: something is; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, _doctor, _preflight
+def _namespace(text: str) -> str:
+    if not re.fullmatch(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", text):
+        raise argparse.ArgumentTypeError(f"must be the name of a namespace, not {text!r}")
+    return text
 
-    findings = _access.ask(args, _preflight.check)
+
+def run(args: argparse.Namespace) -> int:
+    """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
+    from sharing_affinity.cli import _access, _doctor, _preflight, _workloads
+
+    workloads = _workloads.read(args.manifests, args.namespace)
+    findings = _access.ask(args, lambda client: _preflight.check(client, workloads))
     return _doctor.show(findings, args.output)
