@@ -40,6 +40,7 @@ nav:
       - My pod is pending: pending.md
   - Operate:
       - Install: install.md
+      - Platforms: platforms.md
       - Upgrade and roll back: upgrade.md
       - Back up and restore: backup.md
       - Uninstall: uninstall.md

@@ -56,6 +56,7 @@ class ControlPlane:
     runtime_config: str = ""
     controllers: tuple[str, ...] | None = None
     scheduler_qps: int = 1000
+    admission_config: str = ""
 
     @property
     def url(self) -> str:
@@ -123,6 +124,8 @@ def apiserver(plane: ControlPlane) -> list[str]:
         argv += ["--endpoint-reconciler-type=none", "--disable-admission-plugins=TaintNodesByCondition"]
     if plane.runtime_config:
         argv.append(f"--runtime-config={plane.runtime_config}")
+    if plane.admission_config:
+        argv.append(f"--admission-control-config-file={plane.admission_config}")
     return argv
 
 

@@ -354,6 +354,7 @@ def _plane(options: Options, folder: Path, binaries: Path, address: str, ports: 
         runtime_config=options.runtime_config,
         controllers=options.controllers or (None if real else controlplane.FEW_CONTROLLERS),
         scheduler_qps=options.scheduler_qps,
+        admission_config=options.admission_config,
     )
 
 

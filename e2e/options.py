@@ -12,7 +12,7 @@ class Options:
     `nodes` is the number of real nodes, 0 for a control plane alone. `feature_gates` ("A=true,B=false") goes
     to every component, `runtime_config` to the API server. `controllers` (local only): None starts a few for
     `nodes=0` and all otherwise, ("*",) starts all. `scheduler_qps` (local only): requests per second of
-    kube-scheduler.
+    kube-scheduler. `admission_config` (local only): the file with the API server's AdmissionConfiguration.
     """
 
     name: str = "default"
@@ -22,3 +22,4 @@ class Options:
     runtime_config: str = ""
     controllers: tuple[str, ...] | None = None
     scheduler_qps: int = 1000
+    admission_config: str = ""
