@@ -1,6 +1,6 @@
 """A proxy before the API server that does to its clients what networks and load balancers do.
 
-It listens on loopback with plain HTTP and forwards to the real server with the caller's own credentials.
+It listens on loopback with the server's certificate, and forwards with the caller's own credentials.
 Faults are rules: a predicate over the request, what to do, and how often. Everything random comes from one
 seeded generator, so a run can be replayed. It runs in a thread with an event loop of its own; rules may be
 added from any thread.
@@ -93,6 +93,7 @@ class FaultProxy:
         cluster = config["clusters"][0]["cluster"]
         self._upstream = cluster["server"].rstrip("/")
         self._ssl = ssl.create_default_context(cafile=cluster["certificate-authority"])
+        self._pki = Path(cluster["certificate-authority"]).parent
         self._chance = random.Random(seed)
         self._rules: list[Rule] = []
         self._lock = threading.Lock()
@@ -118,12 +119,12 @@ class FaultProxy:
 
     @property
     def url(self) -> str:
-        return f"http://127.0.0.1:{self.port}"
+        return f"https://127.0.0.1:{self.port}"
 
     def kubeconfig(self, original: Path, target: Path) -> Path:
         """A copy of ``original`` (with a token) that goes through the proxy."""
         config = yaml.safe_load(original.read_text())
-        config["clusters"][0]["cluster"] = {"server": self.url}
+        config["clusters"][0]["cluster"]["server"] = self.url
         target.write_text(json.dumps(config))
         target.chmod(0o600)
         return target
@@ -158,7 +159,9 @@ class FaultProxy:
         app.router.add_route("*", "/{path:.*}", self._handle)
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await runner.setup()
-        site = web.TCPSite(runner, "127.0.0.1", 0)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self._pki / "apiserver.crt", self._pki / "apiserver.key")
+        site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls)
         await site.start()
         self.port = runner.addresses[0][1]
         timeout = aiohttp.ClientTimeout(total=None)
