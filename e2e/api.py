@@ -1,4 +1,4 @@
-"""A small synchronous client of the Kubernetes API, for the cluster tool and for tests."""
+"""Plain JSON through the official client, for the cluster tool and for tests."""
 
 import base64
 import http.client
@@ -6,11 +6,9 @@ import json
 from pathlib import Path
 from typing import Any
 
-import urllib3
-from urllib3.exceptions import HTTPError, ProtocolError
-
 from e2e.errors import ApiError, ClusterError
-from sharing_affinity.kubeconfig import AccessError, find
+from sharing_affinity.kubeconfig import AccessError
+from sharing_affinity.kubeconfig.blocking import Login, Session
 
 MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
@@ -22,17 +20,16 @@ class ApiClient:
 
     def __init__(self, kubeconfig: Path, timeout: float = 15) -> None:
         try:
-            found = find(str(kubeconfig))
-            if found.tls is None:
-                raise ClusterError(f"{kubeconfig}: server {found.server} is not an https address")
-            context = found.tls.context()
+            login = Login(kubeconfig)
         except AccessError as error:
             raise ClusterError(str(error)) from None
+        found = login.found
+        if found.tls is None:
+            raise ClusterError(f"{kubeconfig}: server {found.server} is not an https address")
         self.url = found.server
         self.tls = found.tls
-        self._authorization = {"Authorization": found.authorization} if found.authorization else {}
         self._timeout = timeout
-        self._connections = urllib3.PoolManager(maxsize=32, retries=False, ssl_context=context)
+        self._session = Session(login)
 
     def authority(self) -> dict[str, Any]:
         """The part of a kubeconfig's cluster entry that says whom to trust."""
@@ -54,21 +51,16 @@ class ApiClient:
         Raises `ApiError` for a status of 400 or more and `OSError` when there is no answer.
         """
         __tracebackhide__ = True  # pytest shows the caller's line and the message
-        headers = {"Accept": "application/json", "Content-Type": content_type, **self._authorization}
+        headers = {"Accept": "application/json", "Content-Type": content_type}
         # Compact, as Go clients write it: opaque parameters are stored byte for byte, and no later
         # PATCH of the object works when they hold spaces between tokens (the server's own JSON round
         # trip removes them).
         data = None if body is None else json.dumps(body, separators=(",", ":")).encode()
-        # The server may have closed a kept connection; only a GET may be tried twice.
-        for last in (False, True) if method == "GET" else (True,):
-            try:
-                response = self._connections.request(
-                    method, self.url + path, body=data, headers=headers, timeout=timeout or self._timeout
-                )
-                break
-            except HTTPError as error:
-                if last or not isinstance(error, ProtocolError):
-                    raise ConnectionError(f"no answer to {method} {self.url}{path}: {error}") from None
+        seconds = timeout or self._timeout
+        try:
+            response = self._session.request(method, path, data, headers, (seconds, seconds))
+        except OSError as error:
+            raise ConnectionError(f"no answer to {method} {self.url}{path}: {error}") from None
         is_json = response.headers.get("Content-Type", "").startswith("application/json")
         answer = response.json() if is_json else response.data.decode()
         if response.status >= 400:

@@ -1,24 +1,21 @@
-"""Access to the API server: plain JSON over urllib3.
+"""Access to the API server: plain JSON through the official client.
 
-The driver needs six calls on five resources. The official client's models drop fields that they do not
-know, and take a hundred megabytes.
+The driver needs six calls on five resources. It does not use the client's typed models, which drop fields
+that they do not know.
 """
 
-import contextlib
 import json
 import socket
-import time
 from collections.abc import Iterator, Mapping
-from pathlib import Path
-from typing import Any
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 import urllib3
-from urllib3.exceptions import HTTPError, ProtocolError
+from urllib3.exceptions import HTTPError
 
 from sharing_affinity.api.decoding import decode
 from sharing_affinity.kubeconfig import AccessError as AccessError
-from sharing_affinity.kubeconfig import find
+from sharing_affinity.kubeconfig.blocking import Login as Login
+from sharing_affinity.kubeconfig.blocking import Session
 
 from .json_types import JsonObject
 
@@ -48,25 +45,6 @@ class ApiError(Exception):
         return self.code == 404 and self.reason == "NotFound"
 
 
-class Login:
-    """Credentials for the API server. They are read again after a while, because tokens are renewed."""
-
-    def __init__(self, kubeconfig: Path | None = None, context: str | None = None) -> None:
-        """Raises AccessError."""
-        self._where = (None if kubeconfig is None else str(kubeconfig), context)
-        self.found = find(*self._where)
-        self.tls = None if self.found.tls is None else self.found.tls.context()
-        self._read_at = time.monotonic()
-
-    def authorization(self) -> str:
-        """The header to send; empty without one."""
-        if time.monotonic() - self._read_at > self.found.lifetime:
-            self._read_at = time.monotonic()
-            with contextlib.suppress(AccessError):
-                self.found = find(*self._where)
-        return self.found.authorization
-
-
 class KubeClient:
     """Reads and writes API objects as JSON; paths start with ``/api`` or ``/apis``.
 
@@ -74,18 +52,9 @@ class KubeClient:
     """
 
     def __init__(self, login: Login, timeout: float = 10.0, user_agent: str = "affinity-driver") -> None:
-        self._login = login
+        self._session = Session(login, KEEPALIVE)
         self._timeout = timeout
         self._user_agent = user_agent
-        url = urlsplit(login.found.server)
-        self._prefix = url.path.rstrip("/")
-        options: dict[str, Any] = {"maxsize": 32, "retries": False, "socket_options": KEEPALIVE}
-        self._connections: urllib3.HTTPConnectionPool
-        if login.found.tls is None:
-            self._connections = urllib3.HTTPConnectionPool(url.hostname or "", url.port, **options)
-        else:
-            options |= {"ssl_context": login.tls, "server_hostname": login.found.tls.server_name or None}
-            self._connections = urllib3.HTTPSConnectionPool(url.hostname or "", url.port, **options)
 
     def get(self, path: str, *, timeout: float | None = None) -> JsonObject:
         return self._call("GET", path, timeout=timeout)
@@ -144,15 +113,9 @@ class KubeClient:
         content: str = "application/json",
     ) -> JsonObject:
         seconds = self._timeout if timeout is None else max(0.1, min(timeout, self._timeout))
-        data = None if body is None else json.dumps(body).encode()
         try:
-            try:
-                response = self._request(method, path, seconds, data, content)
-            except ProtocolError:
-                if method != "GET":  # it may have been applied
-                    raise
-                response = self._request(method, path, seconds, data, content)
-        except (HTTPError, OSError) as error:
+            response = self._request(method, path, seconds, body, content)
+        except OSError as error:
             raise ApiError(0, "", f"{method} {path}: no answer from the API server: {error}") from error
         if response.status >= 300:
             raise _error(response.status, response.data)
@@ -167,22 +130,13 @@ class KubeClient:
         method: str,
         path: str,
         timeout: float,
-        data: bytes | None = None,
+        body: JsonObject | None = None,
         content: str = "application/json",
         stream: bool = False,
     ) -> urllib3.BaseHTTPResponse:
         headers = {"Accept": "application/json", "Content-Type": content, "User-Agent": self._user_agent}
-        if authorization := self._login.authorization():
-            headers["Authorization"] = authorization
-        return self._connections.urlopen(
-            method,
-            self._prefix + path,
-            data,
-            headers,
-            timeout=urllib3.Timeout(connect=min(timeout, self._timeout), read=timeout),
-            redirect=False,
-            preload_content=not stream,
-        )
+        limits = (min(timeout, self._timeout), timeout)
+        return self._session.request(method, path, body, headers, limits, stream=stream)
 
 
 def _error(code: int, body: bytes) -> ApiError:

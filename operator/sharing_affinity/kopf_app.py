@@ -27,6 +27,7 @@ from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.driver_handlers import make_registry as make_driver_registry
 from sharing_affinity.engine import Engine
 from sharing_affinity.runtime.client import AccessError, ApiError, Client, Credentials, Login, NoAnswerError
+from sharing_affinity.runtime.connections import UnreachableError, open_session
 from sharing_affinity.runtime.kinds import DRIVERS, TAINT_RULES
 from sharing_affinity.runtime.preflight import UnfitServerError
 from sharing_affinity.runtime.replica import Replica
@@ -67,6 +68,7 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
         try:
             run.replica = Replica(run.settings)
             run.sessions = Sessions(run.replica.login)
+            await run.replica.login.credentials()  # a plugin has more time than a request
             await run.replica.start()
         except (UnfitServerError, AccessError, ApiError, NoAnswerError, OSError) as error:
             run.error = error
@@ -182,10 +184,20 @@ class Sessions:
             await asyncio.sleep(1.0)
         credentials = self._credentials = await self._login.credentials(rejected=self._credentials)
         found = credentials.found
-        opened = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(ssl=True if credentials.ssl is None else credentials.ssl),
-            headers={"Authorization": found.authorization} if found.authorization else {},
-        )
+
+        async def close_if_outdated(
+            request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+        ) -> aiohttp.ClientResponse:
+            # kopf repeats a failed request in the same session until that is closed.
+            try:
+                return await send(request)
+            except UnreachableError:
+                now = (await self._login.credentials()).found
+                if (now.server, now.tls, now.proxy) != (found.server, found.tls, found.proxy):
+                    await request.session.close()
+                raise
+
+        opened = open_session(credentials.proxy, found.headers, credentials.ssl, [close_if_outdated])
         expiration = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=10)
         return kopf.AiohttpSession(server=found.server, aiohttp_session=opened, expiration=expiration)
 

@@ -15,8 +15,7 @@ from harness import debian
 
 PROGRAMS = ("mmdebstrap", "mke2fs", "qemu-system-x86_64")
 PACKAGES = (
-    "linux-image-cloud-amd64,initramfs-tools,systemd-sysv,udev,kmod,python3-cryptography,python3-urllib3,"
-    "python3-yaml,iproute2,iptables,runc,procps"
+    "linux-image-cloud-amd64,initramfs-tools,systemd-sysv,udev,kmod,python3,iproute2,iptables,runc,procps"
 )
 # Its clock counts instructions, a billion a second: to all that waits in it, it is a slow machine and no
 # outage, however busy this one is.
@@ -28,7 +27,7 @@ KERNEL = (
 )
 SCRIPT = """
 exec >/dev/ttyS0 2>&1
-export HOME=/root PATH=/usr/sbin:/usr/bin PYTHONPATH=/clone/operator
+export HOME=/root PATH=/usr/sbin:/usr/bin PYTHONPATH=/clone/operator:/app
 cd /clone
 {command}
 """
@@ -47,6 +46,10 @@ def run(folder: Path, repository: Path, command: str, seconds: float) -> str:
     root = folder / "root"
     debian.unpack(debian.file_system("emulated", PACKAGES), root)
     subprocess.run(["git", "clone", "--quiet", f"file://{repository}", str(root / "clone")], check=True)
+    # Debian's kubernetes package is too old for the cluster tool, so the operator's wheels come along.
+    python = (root / "usr/bin/python3").readlink().name.removeprefix("python")
+    wheels = archives._wheels_layer(repository / archives.IMAGES / archives.OPERATOR.lock, python, "x86_64")
+    subprocess.run(["tar", "--extract", "--file=-"], input=wheels, cwd=root, check=True)
     archives.test_archive()
     parts = (versions.kubernetes(versions.DEFAULT_MINOR), versions.CONTAINERD, versions.CNI)
     for binaries in build.ensure(*parts, versions.TEST_PROGRAM):

@@ -35,17 +35,11 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     Raises `CommandError` if there is no access to it.
     """
     from sharing_affinity.runtime import logs
-    from sharing_affinity.runtime.client import (
-        AccessError,
-        ApiError,
-        Client,
-        Login,
-        NoAnswerError,
-        RestoredError,
-    )
+    from sharing_affinity.runtime.client import AccessError, ApiError, Login, NoAnswerError, RestoredError
+    from sharing_affinity.runtime.command_client import CommandClient
 
     async def run() -> T:
-        async with Client(Login(args.kubeconfig, args.context)) as client:
+        async with CommandClient(Login(args.kubeconfig, args.context)) as client:
             return await work(client)
 
     logs.configure("text", "error")

@@ -1,7 +1,7 @@
 """Requests to one API server: raw JSON over plain aiohttp.
 
-The official client is not used. Its models drop unknown fields, among them those of this KEP. It takes five
-times as long to decode, and reads the proxy settings on every request.
+The official package logs in, but does not send these requests: it encodes bodies itself, and a claim must be
+written byte for byte as Go would write it.
 
 Every request has a deadline. Callers have to handle two errors differently:
 
@@ -16,21 +16,19 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import ssl
 import time
-import urllib.request
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, Final
-from urllib.parse import urlsplit
 
 import aiohttp
 
 from sharing_affinity import kubeconfig as kubeconfig_file
 from sharing_affinity.api.decoding import decode
 from sharing_affinity.kubeconfig import AccessError as AccessError
+from sharing_affinity.runtime.connections import UnreachableError, open_session
 
 MERGE_PATCH: Final = "application/merge-patch+json"
 JSON: Final = "application/json"
@@ -84,7 +82,7 @@ class Credentials:
 
     found: kubeconfig_file.Credentials
     ssl: ssl.SSLContext | None = None
-    proxy: str | None = None
+    proxy: str | None = field(default=None, repr=False)
 
 
 class Login:
@@ -99,6 +97,7 @@ class Login:
         self._current: Credentials | None = None
         self._read_at = 0.0
         self._lock = asyncio.Lock()
+        self._finding: asyncio.Task[kubeconfig_file.Credentials] | None = None
 
     async def namespace(self) -> str:
         """The namespace of the kubeconfig's context, or of the pod. Raises `AccessError`."""
@@ -123,22 +122,21 @@ class Login:
             return current
 
     async def _read(self, before: Credentials | None) -> Credentials:
-        # In a thread, because a credential plugin may be slow.
-        found = await asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context)
+        # In a thread, because a credential plugin may be slow. It outlasts the deadline of a request, and the
+        # next request takes its result.
+        if self._finding is None:
+            self._finding = asyncio.create_task(
+                asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context)
+            )
+        await asyncio.wait([self._finding])
+        finished, self._finding = self._finding, None
+        found = finished.result()
         if before is not None and found.tls == before.found.tls:
             # The connection pool is kept by SSL context.
             context = before.ssl
         else:
             context = None if found.tls is None else found.tls.context()
-        return Credentials(found, context, found.proxy or _proxy_for(found.server))
-
-
-def _proxy_for(url: str) -> str | None:
-    # Read once per login. With trust_env, aiohttp would read the environment and netrc on every request.
-    parts = urlsplit(url)
-    if not parts.hostname or urllib.request.proxy_bypass(parts.hostname):
-        return None
-    return urllib.request.getproxies().get(parts.scheme)
+        return Credentials(found, context, found.proxy or None)
 
 
 class Client:
@@ -148,7 +146,7 @@ class Client:
         self.login = login
         self.timeout = timeout
         self._headers = {"User-Agent": user_agent, "Accept": JSON}
-        self._session: aiohttp.ClientSession | None = None
+        self._sessions: dict[str | None, aiohttp.ClientSession] = {}
         self._date = ""
 
     @property
@@ -165,20 +163,13 @@ class Client:
 
     async def close(self) -> None:
         """Close all connections."""
-        if self._session is not None:
-            await self._session.close()
-            self._session = None
+        while self._sessions:
+            await self._sessions.popitem()[1].close()
 
-    def _open(self) -> aiohttp.ClientSession:
-        if self._session is None or self._session.closed:
-            self._session = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(limit=0, keepalive_timeout=30),
-                headers=self._headers,
-                timeout=aiohttp.ClientTimeout(total=None),
-                auto_decompress=True,
-                trust_env=False,
-            )
-        return self._session
+    def _open(self, proxy: str | None) -> aiohttp.ClientSession:
+        if proxy not in self._sessions:
+            self._sessions[proxy] = open_session(proxy, self._headers)
+        return self._sessions[proxy]
 
     async def request(
         self,
@@ -234,11 +225,9 @@ class Client:
                     break
         except TimeoutError as error:
             raise NoAnswerError(f"{method} {path}: no answer in {limit:.1f} s") from error
-        except aiohttp.ClientConnectorError as error:
+        except UnreachableError as error:
             # This attempt could not connect, but an earlier one may have been received.
-            raise NoAnswerError(
-                _unreachable(credentials.found.server, error), sent=method in _REPEATED
-            ) from error
+            raise NoAnswerError(str(error), sent=method in _REPEATED) from error
         except (aiohttp.ClientError, OSError, ssl.SSLError) as error:
             raise NoAnswerError(f"{method} {path}: {type(error).__name__}: {error}") from error
         if response.status >= 300:
@@ -261,17 +250,13 @@ class Client:
         headers = {"Content-Type": content_type} if data is not None else {}
         if accept:
             headers["Accept"] = accept
-        if found.authorization:
-            headers["Authorization"] = found.authorization
-        return self._open().request(
+        return self._open(credentials.proxy).request(
             method,
             found.server + path,
             params=params,
             data=data,
-            headers=headers,
+            headers=[*headers.items(), *found.headers],
             ssl=True if credentials.ssl is None else credentials.ssl,
-            server_hostname=None if found.tls is None else found.tls.server_name or None,
-            proxy=credentials.proxy,
             allow_redirects=False,
             timeout=aiohttp.ClientTimeout(total=None, connect=connect, sock_read=read),
         )
@@ -299,8 +284,8 @@ class Client:
                 opening.reschedule(None)
         except TimeoutError as error:
             raise NoAnswerError(f"watch {path}: no answer in {connect:.0f} s") from error
-        except aiohttp.ClientConnectorError as error:
-            raise NoAnswerError(_unreachable(credentials.found.server, error), sent=False) from error
+        except UnreachableError as error:
+            raise NoAnswerError(str(error), sent=False) from error
         except (aiohttp.ClientError, OSError) as error:
             raise NoAnswerError(f"watch {path}: {type(error).__name__}: {error}") from error
         try:
@@ -320,17 +305,6 @@ class Client:
         finally:
             # The connection still has unread data, so it cannot be used again.
             response.close()
-
-
-def _unreachable(url: str, error: aiohttp.ClientConnectorError) -> str:
-    cause = (
-        error.certificate_error
-        if isinstance(error, aiohttp.ClientConnectorCertificateError)
-        else error.os_error
-    )
-    number = getattr(cause, "errno", None) or 0
-    reason = os.strerror(number) if number > 0 else getattr(cause, "strerror", None) or str(cause)
-    return f"cannot connect to the API server {url}: {reason}"
 
 
 def _encode(method: str, path: str, body: Any) -> bytes:

@@ -51,7 +51,7 @@ def test_an_unusable_kubeconfig_is_no_access(
 
 def test_a_binary_kubeconfig(tmp_path: Path) -> None:
     path = tmp_path / "kubeconfig"
-    path.write_bytes(b"\xff\xfe")
+    path.write_bytes(b"\x80\xfe")
     with pytest.raises(AccessError, match="is not a valid kubeconfig"):
         Login(path)
 

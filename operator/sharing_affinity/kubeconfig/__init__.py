@@ -1,0 +1,43 @@
+"""Credentials for an API server, for every program of this project. As in kubectl, they come from the
+kubeconfig of a flag, from ``$KUBECONFIG``, from ``~/.kube/config``, or from the pod of this process.
+
+The official ``kubernetes`` package loads them. Where it differs from kubectl, kubectl is right. The package
+is slow to import, so only a login imports it.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from sharing_affinity.kubeconfig import files
+from sharing_affinity.kubeconfig.credentials import AccessError, Credentials, KubeconfigError, Tls
+from sharing_affinity.kubeconfig.files import Entry
+from sharing_affinity.kubeconfig.plugin import PLUGIN_TIMEOUT
+
+__all__ = [
+    "PLUGIN_TIMEOUT",
+    "SERVICE_ACCOUNT",
+    "AccessError",
+    "Credentials",
+    "Entry",
+    "KubeconfigError",
+    "Tls",
+    "find",
+]
+
+SERVICE_ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+
+
+def find(kubeconfig: str | None = None, context: str | None = None) -> Credentials:
+    """Find the credentials to use now. Raises `AccessError`."""
+    from sharing_affinity.kubeconfig import loader
+
+    try:
+        if paths := files.locate(kubeconfig):
+            return loader.of_context(files.select(paths, context))
+        if context is None and (SERVICE_ACCOUNT / "token").exists():
+            return loader.of_pod(SERVICE_ACCOUNT)
+    except OSError as error:
+        raise KubeconfigError(f"cannot read {error.filename}: {error.strerror}") from error
+    raise AccessError("there is no ~/.kube/config; set --kubeconfig or $KUBECONFIG")

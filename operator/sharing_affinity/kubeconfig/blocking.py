@@ -1,0 +1,142 @@
+"""Blocking requests through the official client, for the driver and the cluster tool.
+
+Answers stay raw, because the typed models drop the fields that they do not know.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from urllib.parse import unquote, urlsplit
+
+import urllib3
+from urllib3.exceptions import HTTPError, ProtocolError
+
+from sharing_affinity.kubeconfig import AccessError, Credentials, find
+
+if TYPE_CHECKING:
+    from kubernetes.client.api_client import ApiClient
+
+
+class Login:
+    """Credentials for the API server. They are read again after a while, because tokens and authorities are
+    renewed. Safe for threads."""
+
+    def __init__(self, kubeconfig: Path | None = None, context: str | None = None) -> None:
+        """Raises `AccessError`."""
+        self._where = (None if kubeconfig is None else str(kubeconfig), context)
+        self._lock = threading.Lock()
+        self._read()
+        self._read_at = time.monotonic()
+
+    def _read(self) -> None:
+        found = find(*self._where)
+        self.tls = None if found.tls is None else found.tls.context()
+        self.found = found
+
+    def credentials(self, *, rejected: Credentials | None = None) -> Credentials:
+        """Return the current credentials. ``rejected`` ones are replaced at once. The previous ones stay in
+        use while the new ones are unusable."""
+        with self._lock:
+            if rejected is self.found or time.monotonic() - self._read_at > self.found.lifetime:
+                with contextlib.suppress(AccessError):
+                    self._read()
+                self._read_at = time.monotonic()
+            return self.found
+
+    def authorization(self) -> str:
+        """The header to send; empty without one."""
+        return self.credentials().authorization
+
+
+class Session:
+    """Connections to the server of a login. Safe for threads."""
+
+    def __init__(self, login: Login, socket_options: Sequence[tuple[int, int, int]] | None = None) -> None:
+        self._login, self._socket_options = login, socket_options
+        self._opened = (login.found, self._open(login.found))
+
+    def request(
+        self,
+        method: str,
+        path: str,
+        body: Any,
+        headers: Mapping[str, str],
+        timeout: tuple[float, float],
+        *,
+        stream: bool = False,
+    ) -> urllib3.BaseHTTPResponse:
+        """Send a request, and read the answer unless ``stream`` is set.
+
+        ``body`` is sent as JSON, or unchanged if it is bytes. ``timeout`` has the seconds to connect and to
+        read. After a 401 the request is repeated once with new credentials. Raises `OSError` if there is no
+        answer.
+        """
+        from kubernetes.client.exceptions import ApiException
+
+        def send(found: Credentials) -> urllib3.BaseHTTPResponse:
+            client, url, fields = self._client(found), found.server + path, urllib3.HTTPHeaderDict(headers)
+            # http.client writes headers as Latin-1, and the server reads them as UTF-8.
+            fields.extend([(name, value.encode().decode("latin-1")) for name, value in found.headers])
+            if isinstance(body, bytes):  # call_api accepts no JSON that is already encoded
+                limits = urllib3.Timeout(connect=timeout[0], read=timeout[1])
+                return client.rest_client.pool_manager.request(
+                    method, url, body, headers=fields, timeout=limits
+                )
+            answer = client.call_api(method, url, fields, body, _request_timeout=timeout)
+            if not stream or answer.status != 200:
+                answer.read()
+            response: urllib3.BaseHTTPResponse = answer.response
+            return response
+
+        found = self._login.credentials()
+        try:
+            try:
+                response = send(found)
+            except ProtocolError:  # the server may have closed an idle connection
+                if method != "GET":  # it may have been applied
+                    raise
+                response = send(found)
+            return send(self._login.credentials(rejected=found)) if response.status == 401 else response
+        except ApiException as error:  # a TLS error, in several lines
+            raise ConnectionError(str(error.reason).replace("\n", ": ")) from error
+        except HTTPError as error:
+            raise ConnectionError(str(error)) from error
+
+    def _client(self, found: Credentials) -> ApiClient:
+        before, client = self._opened
+        if (before.tls, before.proxy) != (found.tls, found.proxy):
+            client = self._open(found)
+            self._opened = (found, client)
+        return client
+
+    def _open(self, found: Credentials) -> ApiClient:
+        from kubernetes.client.api_client import ApiClient
+        from kubernetes.client.configuration import Configuration
+
+        context = None if found.tls is None else found.tls.context()
+        proxy = urlsplit(found.proxy)
+        proxy_headers = None
+        if proxy.username and proxy.scheme != "socks5h":
+            pair = f"{proxy.username}:{proxy.password or ''}"
+            proxy_headers = urllib3.make_headers(proxy_basic_auth=unquote(pair, "latin-1"))
+        client = ApiClient(
+            Configuration(
+                host=found.server,
+                verify_ssl=found.tls is None or found.tls.verify,
+                proxy=found.proxy,
+                no_proxy="",
+                proxy_headers=proxy_headers,
+                proxy_ssl_context=context,
+                retries=False,
+                connection_pool_maxsize=32,
+                socket_options=self._socket_options,
+            )
+        )
+        # Configuration takes no SSL context, and its own does not verify as kubectl does.
+        client.rest_client.pool_manager.connection_pool_kw["ssl_context"] = context
+        return client

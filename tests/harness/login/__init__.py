@@ -1,0 +1,1 @@
+"""What tests of logins need: certificates, endpoints that record, and our clients."""
