@@ -56,6 +56,7 @@ nav:
       - Write a driver in Python: python-driver.md
   - Reference:
       - Troubleshooting: troubleshooting.md
+      - Credentials: credentials.md
       - Custom resources: reference/custom-resources.md
       - Commands: reference/commands.md
       - Helm values: reference/helm-values.md
