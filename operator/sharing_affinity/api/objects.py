@@ -16,10 +16,10 @@ from typing import Any, Final, NamedTuple
 from sharing_affinity.api import names, record
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.extractors import Extractor, read_extractors
-from sharing_affinity.api.quantity import Quantity
+from sharing_affinity.api.quantity import ZERO, Quantity
 from sharing_affinity.api.reader import Reader, once
 from sharing_affinity.api.record import Record
-from sharing_affinity.api.selectors import NodeSelector, read_node_selector
+from sharing_affinity.api.selectors import NodeSelector, read_node_selector, unknown_in_node_selector
 
 FROM_CLASS: Final = "FromClass"
 FROM_CLAIM: Final = "FromClaim"
@@ -192,6 +192,7 @@ class Allocation:
     node_selector: NodeSelector | None
     timestamp: str
     binding_conditions: bool = False
+    unsupported: tuple[str, ...] = ()
 
     @property
     def node(self) -> str | None:
@@ -329,7 +330,9 @@ class AffinityDriver:
 
 @dataclass(frozen=True, slots=True)
 class TaintRule:
-    """A DeviceTaintRule. Empty ``driver``, ``pool`` or ``device`` selects all. ``stable``: of version v1."""
+    """A DeviceTaintRule. Empty ``driver``, ``pool`` or ``device`` selects all. ``stable``: of version v1.
+
+    ``taint`` is ``None`` if the rule taints no device."""
 
     meta: ObjectMeta
     driver: str
@@ -536,25 +539,40 @@ def _config(reader: Reader, source: str, unsupported: list[str]) -> DeviceConfig
     return DeviceConfig(source, reader.texts("requests"), sys.intern(opaque.text("driver")), sys.intern(text))
 
 
+_RESULT_FIELDS: Final = (
+    "request", "driver", "pool", "device", "adminAccess", "shareID", "consumedCapacity", "tolerations",
+    "bindingConditions", "bindingFailureConditions", "skipNodeOperations",
+)  # fmt: skip
+
+
 def _allocation(reader: Reader) -> Allocation:
     devices = reader.obj("devices")
-    results = devices.many("results", _result)
+    results = tuple(devices.each("results"))
+    configs = devices.many("config", _read_config)
     selector = reader.maybe("nodeSelector")
     return Allocation(
-        results=results,
-        configs=tuple(map(_read_config, devices.each("config"))),
+        results=tuple(map(_result, results)),
+        configs=tuple(config for config, _ in configs),
         node_selector=_read_selector(selector) if selector is not None else None,
         timestamp=reader.text("allocationTimestamp"),
-        binding_conditions=any(r.items("bindingConditions") for r in devices.each("results")),
+        binding_conditions=any(r.items("bindingConditions") for r in results),
+        unsupported=(
+            *reader.unknown("devices", "nodeSelector", "allocationTimestamp"),
+            *devices.unknown("results", "config"),
+            *(path for result in results for path in result.unknown(*_RESULT_FIELDS)),
+            *(path for _, paths in configs for path in paths),
+        ),
     )
 
 
-def _allocated_config(reader: Reader) -> DeviceConfig:
-    source = reader.text("source")
-    return _config(reader, FROM_CLASS if source == FROM_CLASS else FROM_CLAIM, [])
+def _allocated_config(reader: Reader) -> tuple[DeviceConfig, tuple[str, ...]]:
+    """A config of an allocation, and its unknown fields."""
+    unsupported: list[str] = []
+    config = _config(reader, FROM_CLASS if reader.text("source") == FROM_CLASS else FROM_CLAIM, unsupported)
+    return config, tuple(unsupported)
 
 
-_read_config: Final = once(_allocated_config)
+_read_config: Final = once(_allocated_config, "status.allocation.devices.config")
 _read_selector: Final = once(read_node_selector)
 
 
@@ -607,7 +625,6 @@ def parse_slice(raw: object) -> ResourceSlice:
     spec = root.obj("spec")
     pool = spec.obj("pool")
     unsupported = [*spec.unknown(*_SLICE_FIELDS), *pool.unknown("name", "generation", "resourceSliceCount")]
-    selector = spec.maybe("nodeSelector")
     return ResourceSlice(
         meta=read_meta(root),
         driver=sys.intern(spec.text("driver", None)),
@@ -615,11 +632,11 @@ def parse_slice(raw: object) -> ResourceSlice:
         generation=pool.integer("generation"),
         count=pool.integer("resourceSliceCount", None),
         node_name=sys.intern(spec.text("nodeName")),
-        node_selector=read_node_selector(selector) if selector is not None else None,
+        node_selector=_node_selector(spec, unsupported),
         all_nodes=spec.flag("allNodes"),
         per_device=spec.flag("perDeviceNodeSelection"),
         devices=spec.many("devices", _device),
-        counter_sets=tuple((r.text("name", None), _counters(r)) for r in spec.each("sharedCounters")),
+        counter_sets=spec.many("sharedCounters", lambda r: _counter_set(r, unsupported)),
         extractors=read_extractors(spec, unsupported),
         unsupported=tuple(unsupported),
     )
@@ -632,11 +649,10 @@ def _device(reader: Reader) -> Device:
         unsupported.extend(_check_attribute(attributes.obj(str(name))))
     for taint in reader.each("taints"):
         unsupported.extend(taint.unknown("key", "value", "effect", "timeAdded"))
-    selector = reader.maybe("nodeSelector")
     counters = []
     for use in reader.each("consumesCounters"):
         unsupported.extend(use.unknown("counterSet", "counters"))
-        counters.append(CounterUse(use.text("counterSet", None), _counters(use)))
+        counters.append(CounterUse(use.text("counterSet", None), _counters(use, unsupported)))
     conditions = reader.texts("bindingConditions") if reader.has("bindingConditions") else None
     allow_multiple = reader.flag("allowMultipleAllocations")
     visible = (attributes.data, capacity.data, allow_multiple)
@@ -651,7 +667,7 @@ def _device(reader: Reader) -> Device:
         taints=reader.many("taints", _taint),
         counters=tuple(counters),
         node_name=sys.intern(reader.text("nodeName")),
-        node_selector=read_node_selector(selector) if selector is not None else None,
+        node_selector=_node_selector(reader, unsupported),
         all_nodes=reader.flag("allNodes"),
         binds_to_node=reader.flag("bindsToNode"),
         binding_conditions=conditions,
@@ -681,15 +697,35 @@ def _check_attribute(attribute: Reader) -> tuple[str, ...]:
     return unknown
 
 
-def _counters(reader: Reader) -> dict[str, Quantity]:
+def _node_selector(reader: Reader, unsupported: list[str]) -> NodeSelector | None:
+    selector = reader.maybe("nodeSelector")
+    if selector is None:
+        return None
+    unsupported.extend(unknown_in_node_selector(selector))
+    return read_node_selector(selector)
+
+
+def _counter_set(reader: Reader, unsupported: list[str]) -> tuple[str, dict[str, Quantity]]:
+    unsupported.extend(reader.unknown("name", "counters"))
+    return reader.text("name", None), _counters(reader, unsupported)
+
+
+def _counters(reader: Reader, unsupported: list[str]) -> dict[str, Quantity]:
     counters = reader.obj("counters")
-    return {sys.intern(str(name)): counters.obj(str(name)).quantity("value") for name in counters.data}
+    return {sys.intern(str(name)): _value(counters.obj(str(name)), unsupported) for name in counters.data}
+
+
+def _value(reader: Reader, unsupported: list[str], *known: str) -> Quantity:
+    """The value of a counter or capacity. An unknown field may stand in its place."""
+    unknown = reader.unknown("value", *known)
+    unsupported.extend(unknown)
+    return ZERO if unknown and not reader.has("value") else reader.quantity("value")
 
 
 def _capacity(reader: Reader, unsupported: list[str]) -> Capacity:
-    unsupported.extend(reader.unknown("value", "requestPolicy"))
+    value = _value(reader, unsupported, "requestPolicy")
     policy = reader.maybe("requestPolicy")
-    return Capacity(reader.quantity("value"), _policy(policy, unsupported) if policy is not None else None)
+    return Capacity(value, _policy(policy, unsupported) if policy is not None else None)
 
 
 def _policy(reader: Reader, unsupported: list[str]) -> RequestPolicy:
@@ -765,7 +801,12 @@ def parse_taint_rule(raw: object) -> TaintRule:
     spec = root.obj("spec")
     selector = spec.obj("deviceSelector")
     taint = spec.maybe("taint")
-    unsupported = [*spec.unknown("deviceSelector", "taint"), *selector.unknown("driver", "pool", "device")]
+    unsupported = [
+        *spec.unknown("deviceSelector", "taint"),
+        *selector.unknown("driver", "pool", "device", "all"),
+    ]
+    if not spec.has("deviceSelector") and not unsupported:
+        taint = None  # an empty selector selects every device, a missing one none
     if taint is not None:
         unsupported.extend(taint.unknown("key", "value", "effect", "timeAdded"))
     return TaintRule(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from sharing_affinity.api.reader import Reader
@@ -78,6 +78,15 @@ class NodeSelector:
 
 def read_node_selector(reader: Reader) -> NodeSelector:
     return NodeSelector(reader.many("nodeSelectorTerms", read_term))
+
+
+def unknown_in_node_selector(reader: Reader) -> Iterator[str]:
+    """Find the fields of a node selector that `read_node_selector` does not read."""
+    yield from reader.unknown("nodeSelectorTerms")
+    for term in reader.each("nodeSelectorTerms"):
+        yield from term.unknown("matchExpressions", "matchFields")
+        for requirement in (*term.each("matchExpressions"), *term.each("matchFields")):
+            yield from requirement.unknown("key", "operator", "values")
 
 
 def read_term(reader: Reader) -> Term:

@@ -134,6 +134,8 @@ class Holders:
             return (), ""
         if not pool.extractors and not pool.declared:
             return None, "its pool has no extractors"
+        if allocation.unsupported:
+            return None, f"one of its claims uses {allocation.unsupported[0]}, unknown to this version"
         configs = in_scope_configs(allocation.configs, result.driver, result.request)
         outcome = self._extractions.outcome(pool.extractors, configs)
         if isinstance(outcome, Awaited):

@@ -1,0 +1,55 @@
+"""What the engine makes of selectors of rules, and of unknown fields deep in an object."""
+
+from __future__ import annotations
+
+import pytest
+from harness import objects as o
+from harness.worlds import World, nics
+
+
+def rule(**spec):
+    return {**o.fence_rule("any"), "spec": spec}
+
+
+@pytest.mark.parametrize(
+    ("spec", "state"),
+    [
+        ({}, "Unfenced"),
+        ({"deviceSelector": None}, "Unfenced"),
+        ({"deviceSelector": {}}, "Joined"),
+        ({"deviceSelector": {"all": True}}, "Joined"),
+        ({"nodeSelector": {"a": "b"}}, "Unfenced"),
+    ],
+)
+def test_which_selectors_make_a_fence(spec, state):
+    w = nics(rule(taint=o.FENCE, **spec), devices=[o.device(fence=False)])
+    assert [pool.reason for pool in w.engine.lock_table()] == [state]
+
+
+def test_a_rule_without_a_selector_taints_nothing_unless_it_may_select_in_another_way():
+    repair = {"key": "example.com/repair", "effect": "NoSchedule"}
+    assert nics(rule(taint=repair)).place("pod", "A") == ["eth1"]
+    assert "untolerated taint" in nics(rule(taint=repair, nodeSelector={"a": "b"})).refuse("pod", "A").message
+
+
+@pytest.mark.parametrize(
+    ("total", "used", "named"),
+    [
+        ({"value": "4", "consumptionPolicy": {"default": "4"}}, {"value": "1"}, "lanes.consumptionPolicy"),
+        ({"value": "4"}, {"valueFrom": {"capacityName": "slots"}}, "lanes.valueFrom"),
+    ],
+)
+def test_an_unknown_field_of_a_counter_withholds_the_pool_by_name(total, used, named):
+    device = o.device(consumesCounters=[{"counterSet": "card", "counters": {"lanes": used}}])
+    counters = [{"name": "card", "counters": {"lanes": total}}]
+    slices = (o.device_slice([device], count=2), o.device_slice(name="c", count=2, sharedCounters=counters))
+    w = World(o.node(), o.device_class(), o.metadata_slice(count=3), *slices)
+    assert named in w.refuse("pod", "A").message
+
+
+def test_no_claim_joins_a_holder_whose_allocation_has_an_unknown_field():
+    holder = o.allocated(o.claim("holder", "A"))
+    holder["status"]["allocation"]["devices"]["results"][0]["consumedCounters"] = [{"counterSet": "card"}]
+    w = nics(holder)
+    assert w.place("pod", "A") == ["eth2"]
+    assert "results[0].consumedCounters" in w.lock("eth1").reason
