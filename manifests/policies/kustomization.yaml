@@ -4,4 +4,5 @@ kind: Kustomization
 resources:
   - fence.yaml
   - record.yaml
+  - removal.yaml
   - rules.yaml

@@ -10,11 +10,15 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE]
         resources: [resourceclaims, resourceclaims/status]
+        scope: "*"
   variables:
     - name: operator
       expression: >-
@@ -51,11 +55,15 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE]
         resources: [resourceclaimtemplates]
+        scope: "*"
   variables:
     - name: unchanged
       expression: oldObject != null && oldObject.spec == object.spec
@@ -76,3 +84,42 @@ metadata:
 spec:
   policyName: sharing-affinity-record-templates
   validationActions: [Deny]
+---
+# Backup tools such as Velero create claims with their old annotations, but without status. The record is removed, not
+# allowed: on an unallocated claim it would hold devices. Other claims must not match, because a mutation rewrites the
+# bytes of opaque parameters.
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-restored-claims
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  failurePolicy: Fail
+  reinvocationPolicy: Never
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups: [resource.k8s.io]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources: [resourceclaims]
+        scope: "*"
+  matchConditions:
+    - name: has-a-record
+      expression: "'sharingaffinity.dev/allocation' in object.metadata.?annotations.orValue({})"
+  mutations:
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: "[JSONPatch{op: 'remove', path: '/metadata/annotations/sharingaffinity.dev~1allocation'}]"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-restored-claims
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  policyName: sharing-affinity-restored-claims

@@ -9,11 +9,15 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: ["*"]
-        operations: [CREATE, UPDATE]
+        operations: [CREATE, UPDATE, DELETE]
         resources: [devicetaintrules]
+        scope: "*"
   matchConditions:
     - name: is-the-operator
       expression: >-
@@ -23,6 +27,7 @@ spec:
       expression: "object.spec.?deviceSelector.?driver.orValue('')"
   validations:
     - expression: >-
+        request.operation != 'DELETE' &&
         variables.driver != '' && object.metadata.name == 'sharing-affinity-' + variables.driver &&
         !has(object.spec.deviceSelector.pool) && !has(object.spec.deviceSelector.device) &&
         object.spec.taint.key == 'sharingaffinity.dev/managed' && object.spec.taint.effect == 'NoSchedule' &&
@@ -41,4 +46,66 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   policyName: sharing-affinity-operator-rules
+  validationActions: [Deny]
+---
+# kube-scheduler uses any gap in such a rule, however short, to put waiting pods on devices with other settings. So a
+# rule can be neither deleted nor weakened. It goes with its SharingAffinityDriver, by the garbage collector.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-keep-rules
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups: [resource.k8s.io]
+        apiVersions: ["*"]
+        operations: [UPDATE, DELETE]
+        resources: [devicetaintrules]
+        scope: "*"
+  matchConditions:
+    # By name, because a restored rule has no owner.
+    - name: is-a-fence
+      expression: >-
+        oldObject.metadata.name == 'sharing-affinity-' + oldObject.spec.?deviceSelector.?driver.orValue('') &&
+        oldObject.spec.taint.key == 'sharingaffinity.dev/managed' && oldObject.spec.taint.effect == 'NoSchedule'
+    - name: is-protected
+      expression: "oldObject.metadata.?annotations[?'sharingaffinity.dev/unprotected'].orValue('') != 'true'"
+    # The garbage collector has the last name if kube-controller-manager uses no ServiceAccounts.
+    - name: is-neither-operator-nor-garbage-collector
+      expression: >-
+        !(request.userInfo.username in [
+          'system:serviceaccount:sharing-affinity-system:sharing-affinity-operator',
+          'system:serviceaccount:kube-system:generic-garbage-collector',
+          'system:kube-controller-manager'])
+  variables:
+    - name: sameTaint
+      expression: >-
+        object.spec.?deviceSelector == oldObject.spec.?deviceSelector &&
+        object.spec.taint.key == oldObject.spec.taint.key && object.spec.taint.effect == oldObject.spec.taint.effect
+    # With an owner that does not exist, the garbage collector would delete the rule.
+    - name: noNewOwner
+      expression: >-
+        object.metadata.?ownerReferences.orValue([]).all(o, o in oldObject.metadata.?ownerReferences.orValue([]))
+  validations:
+    - expression: request.operation == 'UPDATE' && variables.sameTaint && variables.noNewOwner
+      reason: Forbidden
+      message: >-
+        without this rule, kube-scheduler puts pods with different settings on one device. To renew the rule, set
+        spec.taint.timeAdded to null. To turn sharing affinity off, follow docs/uninstall.md and delete the
+        SharingAffinityDriver. To override this check, first annotate the rule with sharingaffinity.dev/unprotected=true
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-keep-rules
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  policyName: sharing-affinity-keep-rules
   validationActions: [Deny]

@@ -40,14 +40,14 @@ log = structlog.get_logger("fence")
 
 def is_fence_of(rule: Mapping[str, Any], driver: Mapping[str, Any]) -> bool:
     """Whether a stored rule is the one that the object needs, and goes with it."""
-    wanted, spec = fence_of(driver["metadata"]["name"], ""), rule["spec"]
-    taint = {key: value for key, value in (spec.get("taint") or {}).items() if key != "timeAdded"}
     owners = {owner["uid"] for owner in rule["metadata"].get("ownerReferences") or ()}
-    return (
-        spec.get("deviceSelector") == wanted["spec"]["deviceSelector"]
-        and taint == wanted["spec"]["taint"]
-        and driver["metadata"]["uid"] in owners
-    )
+    return _taints_all(rule, driver["metadata"]["name"]) and driver["metadata"]["uid"] in owners
+
+
+def _taints_all(rule: Mapping[str, Any], driver: str) -> bool:
+    wanted, spec = fence_of(driver, "")["spec"], rule["spec"]
+    taint = {key: value for key, value in (spec.get("taint") or {}).items() if key != "timeAdded"}
+    return (spec.get("deviceSelector"), taint) == (wanted["deviceSelector"], wanted["taint"])
 
 
 class Fences:
@@ -74,13 +74,14 @@ class Fences:
             await asyncio.sleep(pause)
 
     async def _fence(self, name: str) -> bool:
+        # The rule first: one that `--cascade=orphan` has just set free must not get its deleted owner back.
+        rule = await self._get(self.rules.item("", names.fence_rule(name)))
         driver = await self._get(DRIVERS.item("", name))
         if driver is None or "deletionTimestamp" in driver["metadata"]:
             return True
         status, stored = await self._status(name), driver["metadata"]
         if status is None or (status.uid, status.generation) != (stored["uid"], stored["generation"]):
             return False  # the engine has not seen it yet
-        rule = await self._get(self.rules.item("", names.fence_rule(name)))
         if rule is not None and is_fence_of(rule, driver):
             return True
         if rule is None and not status.accepted:
@@ -92,7 +93,9 @@ class Fences:
             await self._write("POST", self.rules.path, body)
             log.info("devices fenced", driver=name, rule=body["metadata"]["name"], affected=effects.message)
             return True
-        # As a whole, without timeAdded: the fence is as young as this write.
+        # Without timeAdded, the fence is as young as this write. A rule that only lacks its owner had no gap.
+        if _taints_all(rule, name):
+            body["spec"] = rule["spec"]
         body["metadata"]["resourceVersion"] = rule["metadata"]["resourceVersion"]
         await self._write("PUT", self.rules.item("", names.fence_rule(name)), body)
         log.info("fence repaired", driver=name, rule=body["metadata"]["name"])
@@ -157,10 +160,10 @@ def make_registry(fences: Fences) -> kopf.OperatorRegistry:
         await fences.keep(name)
 
     @kopf.on.event(group, version, fences.rules.plural, registry=registry)
-    async def rule_changed(body: kopf.Body, **_: Any) -> None:
-        """Somebody has edited or deleted a rule."""
-        for owner in body.metadata.get("ownerReferences") or ():
-            if owner["kind"] == names.DRIVER_KIND:
-                await fences.keep(owner["name"])
+    async def rule_changed(name: str, **_: Any) -> None:
+        """Somebody has edited or deleted a rule. The edit may have removed its owner."""
+        driver = name.removeprefix(names.fence_rule(""))
+        if driver != name:
+            await fences.keep(driver)
 
     return registry

@@ -7,38 +7,18 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from harness.adopted import DRIVERS, RULES, conditions, is_ready, rule
 from harness.operator import FENCE, MERGE, SUBNET, Process, Site, command, eventually, running
 
 from e2e.api import ApiClient
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
 
-DRIVERS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitydrivers"
-RULES = "/apis/resource.k8s.io/v1/devicetaintrules"
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"
 TEMPLATES = "/apis/resource.k8s.io/v1/namespaces/{}/resourceclaimtemplates"
 
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
-
-
-def conditions(site: Site) -> dict[str, dict[str, Any]]:
-    status = site.cluster.request("GET", f"{DRIVERS}/{site.driver}").get("status") or {}
-    return {condition["type"]: condition for condition in status.get("conditions") or ()}
-
-
-def is_ready(site: Site) -> bool:
-    return bool(conditions(site)["Ready"]["status"] == "True")
-
-
-def rule(site: Site) -> dict[str, Any] | None:
-    try:
-        found: dict[str, Any] = site.cluster.request("GET", f"{RULES}/sharing-affinity-{site.driver}")
-    except ApiError as error:
-        if error.status != 404:
-            raise
-        return None
-    return found
 
 
 def test_one_object_makes_pods_share_and_isolates_them_and_its_end_gives_the_devices_back(
@@ -63,9 +43,6 @@ def test_one_object_makes_pods_share_and_isolates_them_and_its_end_gives_the_dev
         assert printed.split()[:5] == ["NAME", "POOLS", "DEVICES", "FENCED", "READY"]
         assert printed.split()[7:12] == [site.driver, "1", "2", "True", "True"]
 
-        site.cluster.request("DELETE", f"{RULES}/sharing-affinity-{site.driver}")
-        eventually("the rule again", lambda: rule(site), process=process)
-        eventually("the driver to be ready again", lambda: is_ready(site), process=process)
         stored = site.cluster.request("GET", f"{DRIVERS}/{site.driver}")
         assert not {"finalizers", "annotations"} & stored["metadata"].keys()
     site.cluster.request("DELETE", f"{DRIVERS}/{site.driver}")
@@ -191,7 +168,8 @@ def test_an_allocation_past_the_fence_withholds_the_driver(operator: Process, si
     site.run("next", "a")
     refused = eventually("next to be refused", lambda: site.condition_of("next"), process=operator)
     assert "DeviceTaintRule" in refused["message"]
-    site.cluster.request("DELETE", f"{RULES}/sharing-affinity-{site.driver}")
+    renewal = {"spec": {"taint": {"timeAdded": None}}}
+    site.cluster.request("PATCH", f"{RULES}/sharing-affinity-{site.driver}", renewal, content_type=MERGE)
     eventually("a new start", lambda: is_ready(site), process=operator)
 
 

@@ -120,6 +120,8 @@ def told(site: Site) -> list[str]:
 
 def posted(cluster: Cluster, path: str, body: dict[str, Any]) -> bool:
     try:
+        if "annotations" not in cluster.request("POST", f"{path}?dryRun=All", body)["metadata"]:
+            return False
         cluster.request("POST", path, body)
     except ApiError:
         return False

@@ -283,10 +283,13 @@ def test_only_the_operator_writes_its_annotations(policies: Cluster, user: User,
     target = user.path("resourceclaims", "c")
     ours = {"metadata": {"annotations": {key: "operator"}}}
 
-    refused(
-        lambda: user.create("ResourceClaim", claim()["spec"], "born", annotations={key: "user"}),
-        "written by the sharing-affinity operator",
-    )
+    def born():
+        return user.create("ResourceClaim", claim()["spec"], "born", annotations={key: "user", "own": "x"})
+
+    if key == RECORD:
+        assert wait_for("the mutating policy", born)["metadata"]["annotations"] == {"own": "x"}
+    else:
+        refused(born, "written by the sharing-affinity operator")
     user.create("ResourceClaim", claim()["spec"], "c", annotations={"example.com/own": "fine"})
     refused(lambda: user.api.request("PATCH", target, ours, content_type=MERGE))
     operator.request("PATCH", target, ours, content_type=MERGE)

@@ -42,9 +42,10 @@ rules:
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitydrivers]
     verbs: [get, list, watch]
+  # Some clusters, such as OpenShift, ask for delete when a rule gets another owner. The policy refuses deletions.
   - apiGroups: [resource.k8s.io]
     resources: [devicetaintrules]
-    verbs: [get, list, watch, create, update]
+    verbs: [get, list, watch, create, update, delete]
   # Templates that the fence affects are named before it is made.
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaimtemplates]

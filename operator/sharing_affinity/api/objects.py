@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from hashlib import blake2b
 from typing import Any, Final, NamedTuple
 
@@ -814,10 +814,18 @@ def parse_taint_rule(raw: object) -> TaintRule:
         driver=selector.text("driver"),
         pool=selector.text("pool"),
         device=selector.text("device"),
-        taint=_taint(taint) if taint is not None else None,
+        taint=_rule_taint(taint, root.obj("metadata")) if taint is not None else None,
         unsupported=tuple(unsupported),
         stable=root.text("apiVersion") in ("", names.RESOURCE_API_VERSION),
     )
+
+
+def _rule_taint(reader: Reader, metadata: Reader) -> Taint:
+    """A restored rule has the timeAdded of its backup, but has tainted devices only since its creation."""
+    taint, created = _taint(reader), metadata.time("creationTimestamp")
+    if taint.added is None or created is None:
+        return taint
+    return replace(taint, added=max(taint.added, created))
 
 
 def fence_of(driver: str, uid: str) -> dict[str, Any]:

@@ -24,15 +24,22 @@ _OPERATOR = "system:serviceaccount:sharing-affinity-system:sharing-affinity-oper
 _ENVIRONMENT = Environment(dict.fromkeys(_VARIABLES, types.dyn), ADMISSION)
 
 
-def policies(installed: Iterable[Json] = ()) -> list[Json]:
-    """All ValidatingAdmissionPolicies of the product. Namespaces that the ``installed`` ones exempt stay
-    exempt."""
+def manifests() -> list[Json]:
+    """All admission policies of the product, and their bindings."""
     folder = resources.files("sharing_affinity").joinpath("_policies")
     if not folder.is_dir():  # an editable install: the policies are where the repository has them
         folder = Path(__file__).parents[3] / "manifests/policies"
-    texts = [file.read_text(encoding="utf-8") for file in folder.iterdir() if file.name.endswith(".yaml")]
-    documents = [document for text in texts for document in yaml.safe_load_all(text)]
-    found = {one["metadata"]["name"]: one for one in documents if one["kind"] == "ValidatingAdmissionPolicy"}
+    files = sorted(folder.iterdir(), key=lambda file: file.name)
+    texts = [file.read_text(encoding="utf-8") for file in files if file.name.endswith(".yaml")]
+    return [one for text in texts for one in yaml.safe_load_all(text) if one["kind"] != "Kustomization"]
+
+
+def policies(installed: Iterable[Json] = ()) -> list[Json]:
+    """All ValidatingAdmissionPolicies of the product. Namespaces that the ``installed`` ones exempt stay
+    exempt."""
+    found = {
+        one["metadata"]["name"]: one for one in manifests() if one["kind"] == "ValidatingAdmissionPolicy"
+    }
     for policy in installed:
         if shipped := found.get(policy["metadata"]["name"]):
             setting = [one for one in policy["spec"].get("variables") or () if one["name"] == _SETTING]
@@ -44,8 +51,7 @@ def policies(installed: Iterable[Json] = ()) -> list[Json]:
 def refusals(policy: Json, plural: str, raw: Json, params: Json) -> Iterator[str]:
     """Why a policy refuses an object that is created, with the messages of the API server. ``params`` is the
     policy's parameter, if it has one. Records are taken for the operator's own."""
-    (rule,) = policy["spec"]["matchConstraints"]["resourceRules"]
-    if plural not in rule["resources"]:
+    if all(plural not in rule["resources"] for rule in policy["spec"]["matchConstraints"]["resourceRules"]):
         return
     content: dict[str, Any] = {
         "object": raw,

@@ -311,7 +311,7 @@ class ClusterState:
         return self._refresh(self.pool_cache.put_metadata(meta), now)
 
     def _apply_rule(self, rule: TaintRule, now: float) -> Changes:
-        return self._rule_changed(rule, self.pool_cache.put_rule(rule), now)
+        return self._rule_changed(rule, self.pool_cache.put_rule(rule, now), now)
 
     def _rule_changed(self, rule: TaintRule | None, pools: tuple[PoolId, ...], now: float) -> Changes:
         if rule is not None:

@@ -50,6 +50,8 @@ class PoolCache:
         """Of drivers whose fence does not hold: why."""
         self._own_rules: dict[str, float] = {}
         """When each rule that the operator made was created, as the API server has it."""
+        self._changed_at: dict[str, float] = {}
+        """When a rule was last seen to change."""
         self.pools: dict[PoolId, Pool] = {}
         self.stale: dict[PoolId, float] = {}
         """Pools to refresh because a taint rule changed, and when it did."""
@@ -116,35 +118,35 @@ class PoolCache:
         counts = rule.stable or self._options.rule_fences
         return counts and rule.taint is not None and rule.taint.is_fence
 
-    def put_rule(self, rule: TaintRule) -> tuple[PoolId, ...]:
+    def put_rule(self, rule: TaintRule, now: float) -> tuple[PoolId, ...]:
         self._own_rules.pop(rule.meta.name, None)
         own = rule.meta.name == names.fence_rule(rule.driver) and rule.fences(rule.driver, "", "")
         if own and rule.taint is not None and rule.taint.added is not None:
             self._own_rules[rule.meta.name] = rule.taint.added
         before = self.rules.get(rule.meta.name)
-        if before is not None and _does(before) == _does(rule):
-            left: tuple[PoolId, ...] = ()
-            self.rules[rule.meta.name] = _since(before, rule)
-        else:
+        left: tuple[PoolId, ...] = ()
+        if before is not None and _does(before) != _does(rule):
             # The API server keeps the time of the taint when a rule changes. For new devices it begins now.
-            self.rules[rule.meta.name] = rule if before is None else _added(rule, None)
-            left = self._unfence(before) if before is not None else ()
+            self._changed_at[rule.meta.name] = now
+            left = self._unfence(before, rule if _origin(before) == _origin(rule) else None)
+        self.rules[rule.meta.name] = rule
         return tuple(dict.fromkeys((*left, *self._selected(rule))))
 
     def drop_rule(self, name: str) -> tuple[PoolId, ...]:
         self._own_rules.pop(name, None)
+        self._changed_at.pop(name, None)
         rule = self.rules.pop(name, None)
         return self._unfence(rule) if rule is not None else ()
 
-    def _unfence(self, rule: TaintRule) -> tuple[PoolId, ...]:
-        """Forget the age of taints that a deleted rule gave. Returns its pools.
+    def _unfence(self, rule: TaintRule, successor: TaintRule | None = None) -> tuple[PoolId, ...]:
+        """Forget the age of taints that a rule gave, unless ``successor`` continues them. Returns its pools.
 
         The rule may be back before its pools are refreshed, so this cannot wait.
         """
         pools = tuple(self._selected(rule))
         if not self._fences(rule):
             return pools
-        others = [r for r in self.rules.values() if self._fences(r)]
+        others = [r for r in (*self.rules.values(), successor) if r and r is not rule and self._fences(r)]
         for pool_id in pools:
             for member in self._members[pool_id][0].values():
                 for device in member.devices:
@@ -217,11 +219,13 @@ class PoolCache:
         rules = [r for r in self.rules.values() if r.driver in ("", pool_id[0]) and self._fences(r)]
         for member in members:
             for device in member.devices:
-                taints = [t for t in device.taints if t.is_fence]
-                if not taints:
-                    taints = [r.taint for r in rules if r.taint and r.fences(*pool_id, device.name)]
-                fenced[device.name] = bool(taints) and fenced.get(device.name, True)
-                stamp = max((t.added for t in taints if t.added is not None), default=now)
+                stamps = [t.added for t in device.taints if t.is_fence] or [
+                    self._changed_at.get(r.meta.name, r.taint.added)
+                    for r in rules
+                    if r.taint and r.fences(*pool_id, device.name)
+                ]
+                fenced[device.name] = bool(stamps) and fenced.get(device.name, True)
+                stamp = max((at for at in stamps if at is not None), default=now)
                 added[device.name] = max(stamp, added.get(device.name, stamp))
         current = frozenset(name for name, yes in fenced.items() if yes)
         for name in self._fenced_in.get(pool_id, frozenset()) - current:
@@ -266,17 +270,11 @@ class PoolCache:
         self._node_pools.pop(name, None)
 
 
-def _since(before: TaintRule, rule: TaintRule) -> TaintRule:
-    """The rule, with an unknown age if that was unknown before."""
-    if before.taint is None or before.taint.added is None:
-        return _added(rule, None)
-    return rule
-
-
-def _added(rule: TaintRule, when: float | None) -> TaintRule:
-    return rule if rule.taint is None else replace(rule, taint=replace(rule.taint, added=when))
+def _origin(rule: TaintRule) -> object:
+    """Differs if a rule was renewed or replaced. A watch that was interrupted shows no gap between the two."""
+    return (rule.meta.uid, rule.taint and rule.taint.added)
 
 
 def _does(rule: TaintRule) -> object:
-    taint = rule.taint
-    return (rule.driver, rule.pool, rule.device, rule.unsupported, taint and (taint.key, taint.effect))
+    taint = rule.taint and (rule.taint.key, rule.taint.effect)
+    return (rule.driver, rule.pool, rule.device, rule.unsupported, taint, _origin(rule))

@@ -26,6 +26,7 @@ from sharing_affinity.runtime.client import MERGE_PATCH, ApiError, Client
 from sharing_affinity.runtime.kinds import (
     CLAIMS,
     CONFIG_MAPS,
+    DRIVERS,
     LEASES,
     METADATA,
     PODS,
@@ -49,7 +50,7 @@ class Action(StrEnum):
     DISOWN = "take the record off; allocation and finalizer stay with the pods that use them"
     CONDITIONS = "take the operator's conditions off"
     DELETE = "delete"
-    OPEN = "delete: its devices become open to every scheduler"
+    OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +112,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
         CLAIMS,
         PODS,
         TAINT_RULES,
+        DRIVERS,
         *(dataclasses.replace(k, optional=True) for k in (METADATA, POOL_VIEWS)),
     ]
     objects: dict[str, list[dict[str, Any]]] = {kind.kind: [] for kind in kinds}
@@ -126,6 +128,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     found += [
         _leftover(s, Action.CONDITIONS) for s in objects["SharingAffinitySlice"] if any(_ours_on_slice(s))
     ]
+    found += [_leftover(d, Action.CONDITIONS) for d in objects[DRIVERS.kind] if d.get("status")]
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
     found += [_leftover(rule, Action.OPEN) for rule in objects["DeviceTaintRule"] if _fences(rule)]
     for kind, name in ((CONFIG_MAPS, policy_parameter.NAME), (LEASES, LEASE)):
@@ -195,6 +198,10 @@ class Remover:
                 kind = dataclasses.replace(kinds[leftover.kind], group_version=leftover.raw["apiVersion"])
                 path = kind.item(leftover.namespace, leftover.name)
                 await self._pacer.wait()
+                if leftover.action is Action.OPEN:
+                    override = {"uid": meta["uid"], "annotations": {names.UNPROTECTED_ANNOTATION: "true"}}
+                    body = {"metadata": override}
+                    await self._client.request("PATCH", path, body=body, content_type=MERGE_PATCH)
                 await self._client.request("DELETE", path, body={"preconditions": {"uid": meta["uid"]}})
                 return ""
 
@@ -206,6 +213,11 @@ class Remover:
             body = {"metadata": {"uid": meta["uid"]}, "status": {"conditions": gone}}
             path = PODS.item(meta["namespace"], meta["name"], "status")
             await self._client.request("PATCH", path, body=body, content_type=STRATEGIC_PATCH)
+            return
+        if leftover.kind == DRIVERS.kind:
+            cleared = {"metadata": {"uid": meta["uid"]}, "status": None}
+            path = DRIVERS.item("", meta["name"], "status")
+            await self._client.request("PATCH", path, body=cleared, content_type=MERGE_PATCH)
             return
         ours = set(_ours_on_slice(leftover.raw))
         status = leftover.raw["status"]

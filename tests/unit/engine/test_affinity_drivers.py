@@ -177,3 +177,21 @@ def test_own_allocations_are_no_breach() -> None:
     w.now += 3600.0
     w.place("later", "A")
     assert pools(w.restarted())["node-a"].reason == "Joined"
+
+
+def test_a_restored_rule_settles_again():
+    restored = o.fence_rule()
+    restored["metadata"] |= {"uid": "restored", "creationTimestamp": LATER}
+    # Without a deletion between the two rules, as after an interrupted watch.
+    w = world(restored, fence_settle=10.0)
+    for seen in (w.restarted(), w):
+        assert seen.refuse("pod", "A").retry_at == w.now + 30.0
+        assert seen.engine.driver_statuses(w.now)[0].settling
+
+
+def test_a_renewed_rule_ends_a_breach_and_settles_again():
+    w = world(foreign(), o.fence_rule(added=LATER), fence_settle=10.0)
+    assert w.refuse("pod", "A").retry_at == w.now + 30.0
+    w.now += 30.0
+    w.show(plain("eth1", "eth3"))
+    assert (w.place("a", "A"), w.place("b", "B")) == (["eth1"], ["eth3"])

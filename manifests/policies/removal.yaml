@@ -1,0 +1,53 @@
+# Removing sharing affinity gives waiting pods to kube-scheduler, which does not compare their settings. It has to stay
+# possible without an operator, so this policy only warns.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-removal
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups: [sharingaffinity.dev]
+        apiVersions: ["*"]
+        operations: [DELETE]
+        resources: [sharingaffinitydrivers]
+        scope: "*"
+      # Objects that go with their definition pass no admission.
+      - apiGroups: [apiextensions.k8s.io]
+        apiVersions: [v1]
+        operations: [DELETE]
+        resourceNames: [sharingaffinitydrivers.sharingaffinity.dev]
+        resources: [customresourcedefinitions]
+        scope: "*"
+      # Helm keeps the definitions, but removes this policy.
+      - apiGroups: [apps]
+        apiVersions: [v1]
+        operations: [DELETE]
+        resourceNames: [sharing-affinity-operator]
+        resources: [deployments]
+        scope: "*"
+  variables:
+    - name: keepsRule
+      expression: >-
+        request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
+  validations:
+    - expression: variables.keepsRule
+      message: >-
+        when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings.
+        docs/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-removal
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  policyName: sharing-affinity-removal
+  validationActions: [Warn]
