@@ -83,6 +83,14 @@ spec:
             runbook: docs/troubleshooting.md#sharingaffinityrestarts
     - name: sharing-affinity.health
       rules:
+        - alert: SharingAffinityMixedKeys
+          expr: max(sharing_affinity_mixed_devices) > 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: 'Pods with different settings share {{ $value }} devices'
+            description: Run sharing-affinity locks, and delete the pods of the claims that it names first.
+            runbook: docs/troubleshooting.md#sharingaffinitymixedkeys
         - alert: SharingAffinityNoLeader
           expr: (sum(sharing_affinity_leader) or vector(0)) < 1
           for: 2m

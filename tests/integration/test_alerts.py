@@ -63,6 +63,12 @@ SharingAffinityNoLeader fires after 10m: nothing is scraped
 SharingAffinityNoLeader is silent after 10m
     sharing_affinity_leader{instance="a"} 1x20000
     sharing_affinity_leader{instance="b"} 0x20000
+SharingAffinityMixedKeys fires after 12m: two minutes after it began
+    sharing_affinity_mixed_devices{instance="a"} 0x9 1x9
+    sharing_affinity_mixed_devices{instance="b"} 0x20
+SharingAffinityMixedKeys is silent after 12m: the keys are only unknown
+    sharing_affinity_mixed_devices{instance="a"} 0x20
+    sharing_affinity_unreconstructable_devices{instance="a"} 4x20
 SharingAffinityTwoLeaders fires after 10m
     sharing_affinity_leader{instance="a"} 1x20
     sharing_affinity_leader{instance="b"} 1x20

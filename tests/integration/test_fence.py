@@ -195,3 +195,22 @@ def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
     shell(site, reopen)
     site.until_bound("waiter")
     assert site.allocation("waiter") == site.allocation("holder")
+
+
+def test_keys_that_met_while_no_operator_ran_are_reported(own_control_plane):
+    site, kubeconfig = Site(own_control_plane, "default"), install(own_control_plane)
+    with running(kubeconfig, *FLAGS):
+        contend(site)
+    patch(site, {"metadata": {"annotations": {"sharingaffinity.dev/unprotected": "true"}}})
+    site.cluster.request("DELETE", path(site))
+    site.until_bound("waiter")
+    with running(kubeconfig, *FLAGS) as operator:
+        (odd,) = eventually("an Event", lambda: site.events("waiter", "MixedKeys"))
+        (rightful,) = eventually("an Event", lambda: site.events("holder", "MixedKeys"))
+        assert odd["note"].endswith("key subnet; delete this pod")
+        assert "ask a cluster administrator" in rightful["note"]
+        eventually("the condition", lambda: conditions(site)["KeysConsistent"]["reason"] == "MixedKeys")
+        assert operator.metric("mixed_devices") == 1
+        site.delete_pod("waiter")
+        eventually("the condition to end", lambda: conditions(site)["KeysConsistent"]["status"] == "True")
+        eventually("the metric to end", lambda: operator.metric("mixed_devices") == 0)

@@ -111,6 +111,11 @@ class Cause(Enum):
         "see the claim's Events with `kubectl describe resourceclaim {claim}`",
         Actor.DRIVER,
     )
+    MIXED_KEYS = (
+        "the pod shares device {device} with claims that have other keys",
+        "delete the pods of the claims that are named first",
+        Actor.ADMINISTRATOR,
+    )
     # The pod and its claims.
     MISSING_CLASS = (
         "claim {claim}: DeviceClass {device_class} does not exist",

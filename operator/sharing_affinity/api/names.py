@@ -31,7 +31,7 @@ def fence_rule(driver: str) -> str:
 
 
 UNPROTECTED_ANNOTATION: Final = f"{GROUP}/unprotected"
-"""On the operator's DeviceTaintRules: with "true", the admission policy allows to delete or weaken the rule."""
+"""On the operator's DeviceTaintRules: with "true", the rule may be deleted or weakened."""
 RECORD_ANNOTATION: Final = f"{GROUP}/allocation"
 """On claims: the record of the operator's allocation. Only the operator writes it."""
 EXTRACTORS_ANNOTATION: Final = f"{GROUP}/extractors"

@@ -24,6 +24,8 @@ FENCED: Final = "Fenced"
 """Condition of a SharingAffinityDriver: kube-scheduler does not allocate its devices."""
 READY: Final = "Ready"
 """Condition of a SharingAffinityDriver: the operator allocates from all its pools."""
+KEYS_CONSISTENT: Final = "KeysConsistent"
+"""Condition of a SharingAffinityDriver: no device has holders with different keys."""
 OVERRIDDEN: Final = "Overridden"
 """Condition of a SharingAffinityDriver, there while it is True: the driver publishes extractors of its
 own."""
@@ -56,6 +58,8 @@ class NoticeReason(StrEnum):
     """On a claim: another allocator allocated a fenced device."""
     MISPLACED = "Misplaced"
     """On a pod: its claim is allocated for another node."""
+    MIXED_KEYS = "MixedKeys"
+    """On a pod: its device also has holders with other keys."""
 
 
 class PoolState(StrEnum):
@@ -104,6 +108,7 @@ class DriverReason(StrEnum):
     POOLS_READY = "PoolsReady"
     NO_POOLS = "NoPools"
     SETTLING = "Settling"
+    EQUAL_KEYS = "EqualKeys"
     OWN_EXTRACTORS = "OwnExtractors"
     WORKLOADS_AFFECTED = "WorkloadsAffected"
     NOTHING_AFFECTED = "NothingAffected"
@@ -117,7 +122,12 @@ POD_CONDITION_REASONS: Final = (
     Reason.UNSUPPORTED,
     NoticeReason.ALLOCATION_REJECTED,
 )
-EVENT_REASONS: Final = (*POD_CONDITION_REASONS, NoticeReason.FENCE_BREACHED, NoticeReason.MISPLACED)
+EVENT_REASONS: Final = (
+    *POD_CONDITION_REASONS,
+    NoticeReason.FENCE_BREACHED,
+    NoticeReason.MISPLACED,
+    NoticeReason.MIXED_KEYS,
+)
 SLICE_CONDITIONS: Final = (ACCEPTED, JOINED, EXTRACTORS_HEALTHY)
 """The operator's conditions of a SharingAffinitySlice. Others belong to the driver."""
 #: Reasons of conditions by the condition's type.
@@ -128,6 +138,7 @@ CONDITION_REASONS: Final = {
     USABLE: (*PoolState, GONE),
     FENCED: (DriverReason.TAINTED, DriverReason.RULE_MISSING, DriverReason.RULES_NOT_SERVED),
     READY: (DriverReason.POOLS_READY, DriverReason.NO_POOLS, DriverReason.SETTLING, *PoolState),
+    KEYS_CONSISTENT: (DriverReason.EQUAL_KEYS, NoticeReason.MIXED_KEYS),
     OVERRIDDEN: (DriverReason.OWN_EXTRACTORS,),
     OTHERS_AFFECTED: (DriverReason.WORKLOADS_AFFECTED, DriverReason.NOTHING_AFFECTED),
     CLAIMS_ALLOCATED: POD_CONDITION_REASONS,

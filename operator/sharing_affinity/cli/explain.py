@@ -171,7 +171,7 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
     `docs/schemas/explain.schema.json` has the fields.
     """
     from sharing_affinity.api.findings import Cause
-    from sharing_affinity.cli import _keys, _offline
+    from sharing_affinity.cli import _holders, _keys, _offline
     from sharing_affinity.engine import Placed, Unplaced
 
     pod = simulation.every_pod.get(key)
@@ -198,7 +198,9 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
         misfit = None if pod.node_name else simulation.engine.misfit(key)
         if misfit is None:
             finding = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
-            if pod.phase == "Pending":
+            if mixed := _holders.mixed_with(simulation.engine, key):
+                content["finding"] = _finding(mixed)
+            elif pod.phase == "Pending":
                 content["finding"] = _finding(_refusal(simulation, pod) or finding)
         else:
             # A claim that it shares was allocated for another pod.
@@ -236,7 +238,7 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
                     for d in node.devices
                 ],
             }
-            for node in decision.diagnosis.nodes
+            for node in (_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
     return content
 
@@ -293,7 +295,7 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
             print()
             _output.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)
         if finding:
-            print(_output.wrap(f"{finding['reason']}; {finding['advice']}", "  "))
+            print(_output.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
         return
     nodes, rest = content["nodes"], content["rest"]
     message = finding["reason"] if finding else content["message"]

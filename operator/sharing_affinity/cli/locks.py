@@ -97,10 +97,12 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
 
 def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argparse.Namespace) -> None:
     """Print the table."""
-    from sharing_affinity.cli import _output
+    from sharing_affinity.cli import _holders, _output
+    from sharing_affinity.engine import DeviceState
 
     every = list(table)
-    pools = [as_json(locks) for locks in every if _wanted(locks, args.pool)]
+    wanted = [locks for locks in every if _wanted(locks, args.pool)]
+    pools = [as_json(locks) for locks in wanted]
     if args.pool and not pools and not args.watch:
         known = [name for locks in every for name in (locks.pool, f"{locks.driver}/{locks.pool}")]
         raise CommandError(f'affinity pool "{args.pool}" not found{suggestion(args.pool, known)}')
@@ -120,13 +122,15 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
         _output.table("", (("DRIVER",) if wide else ()) + columns, rows)
     else:
         print("no affinity pools found")
-    for pool in pools:
-        name = f"{pool['driver']}/{pool['pool']}"
-        for device in pool["devices"] if pool["usable"] else ():
-            if device["reason"]:
-                print(_output.wrap(f"device {name}/{device['device']}: {device['reason']}", "  ", ""))
-        if not pool["usable"]:
-            print(_output.wrap(f"pool {name} is not usable ({pool['reason']}): {pool['message']}", "  ", ""))
+    for locks in wanted:
+        name = f"{locks.driver}/{locks.pool}"
+        for device in locks.devices:
+            unlocked = device.state is DeviceState.UNRECONSTRUCTABLE
+            if device.reason and (locks.status or unlocked):
+                holders = f" ({_holders.describe(device)})" if unlocked else ""
+                print(_output.wrap(f"device {name}/{device.device}: {device.reason}{holders}", "  ", ""))
+        if not locks.status:
+            print(_output.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
     sys.stdout.flush()
 
 

@@ -13,7 +13,7 @@ from typing import Any
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import BadObject, Claim, DeviceClass, Record, parse_allocation
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.engine import audit, lock_table, releases
+from sharing_affinity.engine import audit, lock_table, mixed_keys, releases
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.cluster_state import Assumption, ClusterState
 from sharing_affinity.engine.extraction_queue import ExtractionQueue
@@ -28,6 +28,7 @@ from sharing_affinity.engine.types import (
     Decision,
     DriverStatus,
     Event,
+    MixedDevice,
     Notice,
     Options,
     Placed,
@@ -319,6 +320,10 @@ class Engine:
     def lock_table(self, pools: Iterable[PoolId] | None = None) -> tuple[PoolLocks, ...]:
         """The lock state of all affinity pools, or of some, sorted by driver and pool."""
         return lock_table.lock_table(self._state, pools)
+
+    def mixed_devices(self) -> tuple[MixedDevice, ...]:
+        """The devices whose confirmed holders have different keys."""
+        return mixed_keys.mixed_devices(self._state)
 
     def published(self) -> tuple[tuple[DeviceClass, ...], tuple[Pool, ...]]:
         """All DeviceClasses and pools, for :class:`FencedClasses`."""

@@ -8,11 +8,13 @@ from typing import NamedTuple
 from sharing_affinity.api import Extractor, Quantity, names, quantity
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
 from sharing_affinity.engine.cluster_state import ClusterState
+from sharing_affinity.engine.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.types import (
     DeviceLock,
     DeviceState,
     DriverStatus,
     Holder,
+    MixedDevice,
     PoolId,
     PoolLocks,
     SliceStatus,
@@ -79,6 +81,7 @@ def _device(
     state, reason = DeviceState(occupancy.state.value), occupancy.doubt
     if not known and occupancy.holds:
         state, reason = DeviceState.UNKNOWN, "its pool is not complete; what it holds stays held"
+    rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else occupancy.keys
     holders = tuple(
         Holder(
             hold.namespace,
@@ -91,7 +94,8 @@ def _device(
             hold.uid in cluster.assumed,
         )
         for hold in sorted(
-            occupancy.holds, key=lambda h: (h.namespace, h.claim, h.uid, h.request, h.share_id)
+            occupancy.holds,
+            key=lambda h: (h.keys == rightful, h.namespace, h.claim, h.uid, h.request, h.share_id),
         )
     )
     return DeviceLock(
@@ -148,10 +152,11 @@ def _accept(state: ClusterState, extractors: Iterable[Extractor]) -> _Acceptance
 
 
 def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]:
-    return tuple(_driver(state, name, now) for name in sorted(state.pool_cache.drivers))
+    mixed = mixed_devices(state) if state.pool_cache.drivers else ()
+    return tuple(_driver(state, name, now, mixed) for name in sorted(state.pool_cache.drivers))
 
 
-def _driver(state: ClusterState, name: str, now: float) -> DriverStatus:
+def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDevice]) -> DriverStatus:
     declared = state.pool_cache.drivers[name]
     accepted = _accept(state, declared.extractors)
     pools = state.pool_cache.published_by(name)
@@ -179,6 +184,7 @@ def _driver(state: ClusterState, name: str, now: float) -> DriverStatus:
             if p.state is not PoolState.JOINED and (p.listed or not p.complete)
         ),
         overridden=tuple(pool.name for pool in pools if pool.affinity and not pool.declared),
+        mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
     )
 
 

@@ -271,7 +271,7 @@ class PoolCache:
 
 
 def _origin(rule: TaintRule) -> object:
-    """Differs if a rule was renewed or replaced. A watch that was interrupted shows no gap between the two."""
+    """Differs if a rule was renewed or replaced. An interrupted watch shows no gap between the two."""
     return (rule.meta.uid, rule.taint and rule.taint.added)
 
 

@@ -292,7 +292,8 @@ EXTRACTING: Final = "its keys are still being extracted"
 
 @dataclass(frozen=True, slots=True)
 class DeviceLock:
-    """A device in the lock table. ``capacity`` has name, consumed and total amount."""
+    """A device in the lock table. ``capacity`` has name, consumed and total amount. Of ``holders``, those
+    with odd or unknown keys come first."""
 
     device: str
     state: DeviceState
@@ -341,7 +342,8 @@ class DriverStatus:
 
     ``failures`` are the extractors that fail on claims. ``fenced``: every device is fenced, by taints of the
     driver's own or by a rule. ``settling``: the rule is too young to rely on. ``withheld`` are pools that are
-    not used (name, reason, message), ``overridden`` those whose driver publishes extractors of its own."""
+    not used (name, reason, message), ``overridden`` those whose driver publishes extractors of its own.
+    ``mixed`` are devices whose holders have different keys, as pool/device."""
 
     name: str
     uid: str
@@ -356,6 +358,7 @@ class DriverStatus:
     devices: int
     withheld: tuple[tuple[str, str, str], ...]
     overridden: tuple[str, ...]
+    mixed: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -368,3 +371,13 @@ class Notice:
     name: str
     message: str
     uid: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class MixedDevice:
+    """A device whose holders have different keys, with a notice for each of their pods."""
+
+    driver: str
+    pool: str
+    device: str
+    notices: tuple[Notice, ...]

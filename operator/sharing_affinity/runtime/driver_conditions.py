@@ -17,7 +17,7 @@ import structlog
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.reader import format_time
-from sharing_affinity.api.reasons import DriverReason, PoolState
+from sharing_affinity.api.reasons import DriverReason, NoticeReason, PoolState
 from sharing_affinity.engine import DriverStatus, Engine
 from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError
 from sharing_affinity.runtime.kinds import DRIVERS
@@ -37,6 +37,7 @@ def driver_view(status: DriverStatus, *, rules_served: bool) -> dict[str, Any]:
         make_condition(reasons.FENCED, status.fenced, *_fenced(status, rules_served)),
         make_condition(reasons.READY, *_ready(status)),
         extractors_healthy(status.failures),
+        make_condition(reasons.KEYS_CONSISTENT, not status.mixed, *_consistent(status)),
     ]
     if status.overridden:
         message = (
@@ -67,6 +68,15 @@ def _fenced(status: DriverStatus, rules_served: bool) -> tuple[str, str]:
             "are accepted"
         )
     return DriverReason.RULE_MISSING, f"kube-scheduler still allocates the devices: {rule} does not exist yet"
+
+
+def _consistent(status: DriverStatus) -> tuple[str, str]:
+    if not status.mixed:
+        return DriverReason.EQUAL_KEYS, "no device has holders with different keys"
+    return NoticeReason.MIXED_KEYS, (
+        f"claims with different keys share {some(status.mixed)}; `sharing-affinity locks` names the odd "
+        "claims first: delete their pods"
+    )
 
 
 def _ready(status: DriverStatus) -> tuple[bool, str, str]:

@@ -49,6 +49,9 @@ class Metrics:
         self.failing_drivers = self._gauge(
             "failing_drivers", "SharingAffinityDrivers whose extractors fail on claims."
         )
+        self.mixed_devices = self._gauge(
+            "mixed_devices", "Devices that claims with different keys share (expected: 0)."
+        )
         # The operator itself.
         self.leader = self._gauge("leader", "1 if this replica is the leader.")
         self.pending_pods = self._gauge("pending_pods", "Pods that wait for the operator.")

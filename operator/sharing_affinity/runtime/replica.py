@@ -23,7 +23,7 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime import audit, clock, preflight
+from sharing_affinity.runtime import audit, clock, mixed_keys, preflight
 from sharing_affinity.runtime.claims_client import ClaimsClient
 from sharing_affinity.runtime.client import Client, Login, RestoredError
 from sharing_affinity.runtime.conditions import PodConditions
@@ -246,6 +246,7 @@ class Replica:
             wall=_now,
         )
         self._run(drivers.run(), "driver conditions")
+        self._run(mixed_keys.run(self.controller, self.elector, self.metrics), "mixed keys")
         self._run(self._settle_memory(), "memory", ends=True)
         self._run(
             audit.run(

@@ -52,6 +52,7 @@ def test_progress(change: dict[str, object], fenced: str, ready: str) -> None:
         "Fenced": fenced,
         "Ready": ready,
         "ExtractorsHealthy": "True Healthy",
+        "KeysConsistent": "True EqualKeys",
     }
 
 

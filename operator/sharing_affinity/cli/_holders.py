@@ -1,0 +1,51 @@
+"""Names the holders of a device that has no common lock, for people who may read their claims."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sharing_affinity.api import KeyMap
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import render, some
+from sharing_affinity.engine import DeviceLock, Engine, PodKey
+from sharing_affinity.engine.types import NodeVerdict
+
+
+def describe(device: DeviceLock) -> str:
+    """Format as ``ns/b with subnet=B; ns/a-1, ns/a-2 with subnet=A``. Odd holders come first."""
+    groups: dict[KeyMap | None, list[str]] = {}
+    for holder in device.holders:
+        groups.setdefault(holder.keys, []).append(f"{holder.namespace}/{holder.name}")
+    return "; ".join(
+        f"{some(claims)} with {'unknown keys' if keys is None else render(keys)}"
+        for keys, claims in groups.items()
+    )
+
+
+def of_device(engine: Engine, driver: str, pool: str, name: str) -> str:
+    """As :func:`describe`, for a device of the engine."""
+    (locks,) = engine.lock_table([(driver, pool)])
+    return next(describe(device) for device in locks.devices if device.device == name)
+
+
+def with_holders(engine: Engine, node: NodeVerdict) -> NodeVerdict:
+    """Add the holders to the verdicts on such devices. The engine leaves them out, because of Events."""
+    devices = tuple(
+        replace(d, reason=Cause.UNKNOWN_LOCK(values=of_device(engine, d.driver, d.pool, d.device)))
+        if d.reason.cause is Cause.UNKNOWN_LOCK
+        else d
+        for d in node.devices
+    )
+    reason = node.reason
+    if reason.cause is Cause.UNKNOWN_LOCK:
+        reason = next(d.reason for d in devices if d.reason.cause is Cause.UNKNOWN_LOCK)
+    return NodeVerdict(node.node, reason, devices)
+
+
+def mixed_with(engine: Engine, pod: PodKey) -> Finding | None:
+    """Find a device that the pod shares with claims of other keys."""
+    for mixed in engine.mixed_devices():
+        if any((notice.namespace, notice.name) == pod for notice in mixed.notices):
+            holders = of_device(engine, mixed.driver, mixed.pool, mixed.device)
+            return Cause.MIXED_KEYS(device=f"{mixed.pool}/{mixed.device}", values=holders)
+    return None

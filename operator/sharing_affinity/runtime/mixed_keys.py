@@ -1,0 +1,37 @@
+"""Raises the alarm about devices whose holders have different keys: Events on their pods, and a metric.
+
+The leader asks the engine at short intervals. So a new leader also reports what happened before its time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import Final
+
+from sharing_affinity.engine import Engine, Notice
+from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.metrics import Metrics
+from sharing_affinity.runtime.take_over import Lead
+
+INTERVAL: Final = 2.0
+"""Seconds between two searches."""
+REPEAT: Final = 600.0
+"""Seconds until an Event is written again. The API server deletes Events after an hour."""
+
+
+async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
+    """Report mixed devices until cancelled."""
+    told: dict[Notice, float] = {}
+    while True:
+        await asyncio.sleep(INTERVAL)
+        if not lead.leading:
+            metrics.mixed_devices.set(0)
+        # While claims are listed again, the engine has former and present holders side by side.
+        elif not controller.blind():
+            found, now = await controller.ask(Engine.mixed_devices), time.monotonic()
+            metrics.mixed_devices.set(len(found))
+            told = {notice: at for notice, at in told.items() if now - at < REPEAT}
+            new = {notice: now for device in found for notice in device.notices if notice not in told}
+            controller.tell(new)
+            told |= new
