@@ -91,6 +91,12 @@ class Cause(Enum):
         "wait; if the pod stays pending, see its Events with `kubectl describe pod`",
         Actor.NOBODY,
     )
+    UNFENCED = (
+        "driver {driver}: pool {pool} has extractors but no fence, so kube-scheduler allocates its devices "
+        "without comparing keys",
+        "run `sharing-affinity doctor` to see why the devices are not tainted",
+        Actor.ADMINISTRATOR,
+    )
     NOTHING_PUBLISHED = (
         "claim {claim}: no driver publishes a device that matches request {request}",
         "check that the driver runs (`kubectl get resourceslices`), and the selectors of the DeviceClass",
@@ -201,13 +207,13 @@ class Cause(Enum):
         Actor.OWNER,
     )
     GATE_OFF = (
-        "pool {pool} is withheld, because the feature gate DRASharingAffinity is off",
+        "driver {driver}: pool {pool} is withheld, because the feature gate DRASharingAffinity is off",
         "turn the feature gate on in the operator",
         Actor.ADMINISTRATOR,
     )
-    NO_POOL = ("pool {pool} is not usable ({state}: {problem})", "{remedy}", Actor.DRIVER)
+    NO_POOL = ("driver {driver}: pool {pool} is not usable ({state}: {problem})", "{remedy}", Actor.DRIVER)
     ALL_OF_UNUSABLE = (
-        "{where} asks for all devices, but pool {pool} is not usable ({problem})",
+        "{where} asks for all devices, but pool {pool} is not usable ({problem}; driver {driver})",
         "wait until the driver has published the pool, or ask for a number of devices",
         Actor.DRIVER,
     )

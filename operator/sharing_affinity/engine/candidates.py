@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from sharing_affinity.allocator import Candidate, Leaf, NodeError, NodePool, Problem, capacity, pools_on_node
 from sharing_affinity.allocator.capacity import CapacityError
@@ -17,6 +18,9 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.cluster_state import ClusterState
 from sharing_affinity.engine.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.pools import PoolState, for_scheduler
+
+_ONLY_WITHHELD: Final = (PoolState.UNFENCED, PoolState.FENCED_WITHOUT_METADATA, PoolState.BREACHED)
+"""States of pools whose slices are complete and valid."""
 
 
 def affinity_problem(
@@ -87,10 +91,16 @@ class _Candidates:
         return Leaf(index, name, spec, device_class, candidates, every, count)
 
     def _all(self, where: str, spec: RequestSpec, device_class: DeviceClass) -> Iterable[Candidate]:
+        matches = self.state.device_index.matches(device_class, spec)
         for node_pool in self.node_pools:
             pool = node_pool.pool
-            if not pool.usable:
-                raise NodeError(Cause.ALL_OF_UNUSABLE(where=where, pool=pool.name, problem=pool.message))
+            # kube-scheduler gives up on any incomplete or invalid pool, of whatever driver.
+            if not pool.usable and (pool.state not in _ONLY_WITHHELD or matches.could_use(pool)):
+                raise NodeError(
+                    Cause.ALL_OF_UNUSABLE(
+                        where=where, driver=pool.driver, pool=pool.name, problem=pool.message
+                    )
+                )
         for node_pool in self.node_pools:
             for candidate in self.state.device_index.candidates(node_pool, device_class, spec):
                 if candidate.error:

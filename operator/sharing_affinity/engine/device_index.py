@@ -27,7 +27,7 @@ from sharing_affinity.engine.hints import Hint, Hints, indexed
 from sharing_affinity.engine.node_index import NodeIndex, place_of
 from sharing_affinity.engine.turns import Turns
 from sharing_affinity.locks import Ledger
-from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice, PoolId, for_scheduler
+from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice, PoolId, PoolState, for_scheduler
 
 Signature = tuple[str, ...]
 
@@ -87,6 +87,14 @@ class Matches:
     """Most pools of a cluster look alike, so equal verdicts are stored once."""
     devices: int = 0
     """The number of ``candidates`` in all pools."""
+
+    def could_use(self, pool: Pool) -> bool:
+        """Whether a pool has a matching device, or may have one in the slices that are missing."""
+        if pool.id in self.verdicts:
+            return True
+        return pool.state is PoolState.INCOMPLETE and any(
+            driver == pool.driver for driver, _ in self.verdicts
+        )
 
 
 class DeviceIndex:

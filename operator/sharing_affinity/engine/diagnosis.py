@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterable
 
 from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
 from sharing_affinity.allocator.capacity import CapacityError
@@ -22,14 +23,14 @@ def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict
     unmatched: Finding | None = None
     for leaves in (leaves for claim in problem.requests for leaves in claim):
         if unmatched is None and all(len(leaf.candidates) < max(leaf.count, 1) for leaf in leaves):
-            unmatched = _unmatched(leaves[0])
+            unmatched = _unusable_pool(state, node, leaves) or _unmatched(leaves[0])
         for leaf in leaves:
             for candidate in leaf.candidates:
                 if candidate.id not in verdicts:
                     verdicts[candidate.id] = _reason(state, leaf, candidate, problem)
     devices = tuple(DeviceVerdict(*device, reason) for device, reason in verdicts.items())
     if unmatched is not None:
-        return NodeVerdict(node.name, _unusable_pool(state, node) or unmatched, devices)
+        return NodeVerdict(node.name, unmatched, devices)
     reasons = Counter(verdicts.values())
     decisive = (reason for reason, _ in reasons.most_common() if reason.cause is not Cause.TOGETHER)
     return NodeVerdict(node.name, next(decisive, Cause.TOGETHER()), devices)
@@ -42,15 +43,19 @@ def _unmatched(leaf: Leaf) -> Finding:
     return Cause.TOO_FEW(request=leaf.name, wanted=leaf.count, present=present)
 
 
-def _unusable_pool(state: ClusterState, node: Node) -> Finding | None:
+def _unusable_pool(state: ClusterState, node: Node, leaves: Iterable[Leaf]) -> Finding | None:
+    """Find a withheld pool of the node that one of these alternatives could use."""
+    wanted = [state.device_index.matches(leaf.device_class, leaf.spec) for leaf in leaves]
     for node_pool in state.pool_cache.node_pools(node):
         pool = node_pool.pool
-        if not pool.affinity or pool.usable:
+        if not pool.affinity or pool.usable or not any(matches.could_use(pool) for matches in wanted):
             continue
         if pool.state is PoolState.GATE_OFF:
-            return Cause.GATE_OFF(pool=pool.name)
+            return Cause.GATE_OFF(driver=pool.driver, pool=pool.name)
         remedy = REMEDIES.get(pool.state, "correct the pool")
-        return Cause.NO_POOL(pool=pool.name, state=pool.state.value, problem=pool.message, remedy=remedy)
+        return Cause.NO_POOL(
+            driver=pool.driver, pool=pool.name, state=pool.state.value, problem=pool.message, remedy=remedy
+        )
     return None
 
 

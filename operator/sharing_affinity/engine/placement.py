@@ -131,7 +131,7 @@ class Placer:
             return NotServed(Reason.WAITING, Cause.UNSETTLED())
         decision = problem or self._place(pod_claims, now, new_uuid, detail)
         if isinstance(decision, Unplaced) and self._is_for_scheduler(pod_claims, now):
-            finding = Cause.ORDINARY_DEVICES_FREE()
+            finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
             return NotServed(Reason.NOT_OURS, finding, decision.hints, now + ORDINARY_DELAY)
         return decision
 

@@ -127,7 +127,23 @@ class ClaimReader:
         finding = self._unmatched(open_claims)
         if finding is not None and finding.cause is Cause.NO_DEVICES:
             return Unplaced(Reason.NO_NODE, finding)
-        return NotServed(Reason.NOT_OURS, finding or Cause.ORDINARY_DEVICES())
+        return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
+
+    def unfenced(self, claims: Iterable[Claim]) -> Finding | None:
+        """Find a matching pool that kube-scheduler allocates from, although it has extractors."""
+        state = self._state
+        found = (
+            pool_id
+            for claim in claims
+            for ways in self._wishes(0, claim)
+            for way in ways
+            for matches in way.matches
+            for pool_id in matches.stock
+            if pool_id in matches.affinity
+            or (pool_id[0] in state.pool_cache.drivers and not state.pools[pool_id].extractors)
+        )
+        first = min(found, default=None)
+        return Cause.UNFENCED(driver=first[0], pool=first[1]) if first else None
 
     def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request that no device matches. Its driver may not have published any yet."""

@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 from harness import objects as o
-from harness.worlds import World
+from harness.worlds import World, nics
 
 from sharing_affinity.engine import placement
 
@@ -41,3 +41,19 @@ def test_nodes_beyond_the_search_limit_are_reported(monkeypatch: pytest.MonkeyPa
     message = w.decide("pod").message
     assert re.findall(r"(\d+) node\(s\) were not searched", message) == ["3"]
     assert sorted(int(steps) for steps in re.findall(r"given up after (-?\d+) steps", message)) == [8, 20]
+
+
+def test_only_pools_that_the_request_could_use_are_named():
+    w = nics(o.device_slice(name="other", driver="aaa.example.com"))
+    assert "asks for 3 devices, and 2 match" in w.refuse("many", "A", requests=[o.request(count=3)]).message
+    assert w.place("all", "A", requests=[o.request(allocationMode="All")]) == ["eth1", "eth2"]
+    w.show(o.metadata_slice(count=3))
+    assert f"driver {o.DRIVER}: pool node-a is not usable (Incomplete" in w.refuse("one", "A").message
+
+
+@pytest.mark.parametrize("extractors", [o.metadata_slice, o.affinity_driver])
+def test_a_pool_with_extractors_but_no_fence_is_called_that(extractors):
+    w = World(o.node(), o.device_class(), extractors(), o.device_slice([o.device(fence=False)]))
+    assert f"driver {o.DRIVER}: pool node-a has extractors but no fence" in str(
+        w.try_place("pod", "A").finding
+    )
