@@ -25,3 +25,22 @@ webhooks:
         name: sharing-affinity-webhook
         path: /slices
         port: 443
+  - name: drivers.webhook.sharingaffinity.dev
+    # Without the webhook, the operator sets Ready=False.
+    failurePolicy: Ignore
+    timeoutSeconds: 5
+    sideEffects: None
+    matchPolicy: Equivalent
+    admissionReviewVersions: [v1]
+    rules:
+      - apiGroups: [sharingaffinity.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [sharingaffinitydrivers]
+        scope: Cluster
+    clientConfig:
+      service:
+        namespace: sharing-affinity-system
+        name: sharing-affinity-webhook
+        path: /drivers
+        port: 443

@@ -35,7 +35,8 @@ def install(cluster: Cluster, port: int = 443) -> Path:
         if one["kind"] == "Service":
             one["spec"] = {"type": "ExternalName", "externalName": "localhost"}
         elif one["kind"] == "ValidatingWebhookConfiguration":
-            one["webhooks"][0]["clientConfig"]["service"]["port"] = port
+            for entry in one["webhooks"]:
+                entry["clientConfig"]["service"]["port"] = port
     cluster.kubectl("apply", "--server-side", "-f", "-", stdin=yaml.safe_dump_all(kept))
     return cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)
 

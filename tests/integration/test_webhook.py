@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 from cryptography import x509
 from harness import operator, webhook
-from harness.operator import eventually
+from harness.adopted import DRIVERS
+from harness.operator import MERGE, eventually
 from harness.webhook import CONFIGURATION, SECRET, SLICES, refuses, serving, slice_of
 
 from e2e.cluster import Cluster
@@ -178,3 +179,20 @@ def test_metrics(control_plane: Cluster, account: Path) -> None:
         assert process.metric("webhook_certificate_expiry_timestamp_seconds") > time.time() + 80 * 86400
         assert process.metric("webhook_reviews_total") >= 1
         assert process.metric("webhook_review_seconds_count") >= 1
+
+
+def test_a_typo_in_a_driver_is_refused_and_a_stored_one_can_be_corrected(control_plane, account, site):
+    def change(**body):
+        return control_plane.request("PATCH", f"{DRIVERS}/{site.driver}", body, content_type=MERGE)
+
+    typo = {"name": "subnet", "expression": "parameters.("}
+    said = r"SharingAffinityDriver.* is invalid: spec.sharingAffinity\[0\].expression: .* compilation failed"
+    site.declare(typo)
+    with serving(control_plane, account):
+        assert change(metadata={"labels": {"a": "b"}})["metadata"]["labels"] == {"a": "b"}
+        change(spec={"sharingAffinity": [operator.SUBNET]})
+        with pytest.raises(ApiError, match=said):
+            change(spec={"sharingAffinity": [typo]})
+        control_plane.request("DELETE", f"{DRIVERS}/{site.driver}")
+        with pytest.raises(ApiError, match=said):
+            site.declare(typo)

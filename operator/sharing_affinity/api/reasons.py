@@ -19,7 +19,7 @@ EXTRACTORS_HEALTHY: Final = "ExtractorsHealthy"
 """Condition of a SharingAffinitySlice: its extractors work for all existing claims. Reasons:
 :class:`ExtractorReason`."""
 USABLE: Final = "Usable"
-"""Condition of a SharingAffinityPool. Reasons: :class:`PoolState` and ``Gone``."""
+"""Condition of a SharingAffinityPool. Reasons: :class:`PoolState`, ``Gone`` and ``DoesNotCompile``."""
 FENCED: Final = "Fenced"
 """Condition of a SharingAffinityDriver: kube-scheduler does not allocate its devices."""
 READY: Final = "Ready"
@@ -135,9 +135,17 @@ CONDITION_REASONS: Final = {
     ACCEPTED: tuple(SliceReason),
     JOINED: (*PoolState, OBSOLETE),
     EXTRACTORS_HEALTHY: tuple(ExtractorReason),
-    USABLE: (*PoolState, GONE),
+    USABLE: (*PoolState, GONE, SliceReason.DOES_NOT_COMPILE),
     FENCED: (DriverReason.TAINTED, DriverReason.RULE_MISSING, DriverReason.RULES_NOT_SERVED),
-    READY: (DriverReason.POOLS_READY, DriverReason.NO_POOLS, DriverReason.SETTLING, *PoolState),
+    READY: (
+        DriverReason.POOLS_READY,
+        DriverReason.NO_POOLS,
+        DriverReason.SETTLING,
+        SliceReason.DOES_NOT_COMPILE,
+        SliceReason.TOO_EXPENSIVE,
+        ExtractorReason.EVALUATION_FAILED,
+        *PoolState,
+    ),
     KEYS_CONSISTENT: (DriverReason.EQUAL_KEYS, NoticeReason.MIXED_KEYS),
     OVERRIDDEN: (DriverReason.OWN_EXTRACTORS,),
     OTHERS_AFFECTED: (DriverReason.WORKLOADS_AFFECTED, DriverReason.NOTHING_AFFECTED),

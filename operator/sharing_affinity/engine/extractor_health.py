@@ -24,6 +24,7 @@ class ExtractorHealth:
         """By the claim's UID, then by extractors and request."""
         self._totals: dict[ExtractorSet, Counter[Failure]] = {}
         """The number of requests by failure. Empty: the extractors work."""
+        self._proven: set[ExtractorSet] = set()
         self._changed: set[ExtractorSet] = set()
 
     def note(self, uid: str, request: str, pool: Pool, outcome: Extraction) -> None:
@@ -35,6 +36,10 @@ class ExtractorHealth:
             self._by_claim.setdefault(uid, {})[(extractors, request)] = after
         if after != before:
             self._count(extractors, before, after)
+        if isinstance(outcome, Extracted):
+            if len(self._proven) >= _SETS:
+                self._proven.clear()
+            self._proven.add(extractors)
         if isinstance(outcome, Extracted) and extractors not in self._totals:
             if len(self._totals) >= _SETS:
                 self._totals = {known: total for known, total in self._totals.items() if total}
@@ -50,6 +55,10 @@ class ExtractorHealth:
         """The failures of the pool's extractors, or ``None`` if no claim has used them."""
         total = self._totals.get((pool.driver, pool.extractors))
         return tuple(sorted(total)) if total is not None else None
+
+    def has_worked(self, pool: Pool) -> bool:
+        """Whether the pool's extractors have given keys to any pending claim."""
+        return (pool.driver, pool.extractors) in self._proven
 
     def changed(self) -> frozenset[ExtractorSet]:
         """The extractor sets whose failures changed since the last call."""

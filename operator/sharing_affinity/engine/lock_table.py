@@ -62,13 +62,16 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
     if pool is None:
         message = "no slice of it is there, and its holders keep their devices; it comes back with its driver"
         return PoolLocks(*pool_id, 0, "", False, GONE, message, (), rows)
+    usable, reason, message = pool.usable, pool.state.value, describe(pool)
+    if usable and not (extractors := _accept(state, pool.extractors)).accepted:
+        usable, reason, message = False, extractors.reason.value, extractors.message
     return PoolLocks(
         *pool_id,
         generation=pool.generation,
         node=pool.node_name,
-        status=pool.usable,
-        reason=pool.state.value,
-        message=describe(pool),
+        status=usable,
+        reason=reason,
+        message=message,
         extractors=tuple((e.name, e.expression) for e in pool.extractors),
         devices=rows,
     )
@@ -185,7 +188,16 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         ),
         overridden=tuple(pool.name for pool in pools if pool.affinity and not pool.declared),
         mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
+        always_failing=declared_pool is not None and _always_fails(state, declared_pool, pools),
     )
+
+
+def _always_fails(state: ClusterState, declared: Pool, pools: Iterable[Pool]) -> bool:
+    """Whether the extractors are at fault, and not just the config of one claim."""
+    if not state.extractor_health.failures(declared) or state.extractor_health.has_worked(declared):
+        return False
+    devices = ((*pool.id, device.name) for pool in pools if pool.declared for device in pool.listed)
+    return all(hold.keys is None for device in devices for hold in state.ledger.occupancy(device).holds)
 
 
 def slice_status(state: ClusterState, name: str) -> SliceStatus | None:

@@ -343,7 +343,8 @@ class DriverStatus:
     ``failures`` are the extractors that fail on claims. ``fenced``: every device is fenced, by taints of the
     driver's own or by a rule. ``settling``: the rule is too young to rely on. ``withheld`` are pools that are
     not used (name, reason, message), ``overridden`` those whose driver publishes extractors of its own.
-    ``mixed`` are devices whose holders have different keys, as pool/device."""
+    ``mixed`` are devices whose holders have different keys, as pool/device. ``always_failing``: the
+    extractors fail on claims, and have worked for none."""
 
     name: str
     uid: str
@@ -359,6 +360,7 @@ class DriverStatus:
     withheld: tuple[tuple[str, str, str], ...]
     overridden: tuple[str, ...]
     mixed: tuple[str, ...] = ()
+    always_failing: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ import structlog
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.reader import format_time
-from sharing_affinity.api.reasons import DriverReason, NoticeReason, PoolState
+from sharing_affinity.api.reasons import DriverReason, ExtractorReason, NoticeReason, PoolState
 from sharing_affinity.engine import DriverStatus, Engine
 from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError
 from sharing_affinity.runtime.kinds import DRIVERS
@@ -80,6 +80,8 @@ def _consistent(status: DriverStatus) -> tuple[str, str]:
 
 
 def _ready(status: DriverStatus) -> tuple[bool, str, str]:
+    if not status.accepted:
+        return False, status.accepted_reason, status.accepted_message
     if not status.pools:
         return False, DriverReason.NO_POOLS, "the driver has published no ResourceSlices"
     if not status.fenced:
@@ -88,6 +90,9 @@ def _ready(status: DriverStatus) -> tuple[bool, str, str]:
         pool, reason, message = status.withheld[0]
         count = f"{len(status.withheld)} of {status.pools} pools are not used"
         return False, reason, f"{count}. Pool {pool}: {message}"
+    if status.always_failing:
+        keys = ", ".join(sorted({key for key, _ in status.failures}))
+        return False, ExtractorReason.EVALUATION_FAILED, f"the extractor of key {keys} works for no claim"
     if status.settling:
         message = "the devices were fenced too recently; waiting for schedulers to observe the taint"
         return False, DriverReason.SETTLING, message

@@ -33,8 +33,9 @@ from sharing_affinity.webhook.metrics import Metrics
 from sharing_affinity.webhook.peers import Peers
 from sharing_affinity.webhook.server import Server
 
-#: The name of the handler, which is also the path in the ValidatingWebhookConfiguration.
+#: The names of the handlers, which are also the paths in the ValidatingWebhookConfiguration.
 HANDLER = "slices"
+DRIVER_HANDLER = "drivers"
 
 log = structlog.get_logger("webhook")
 
@@ -142,9 +143,12 @@ class Admission:
     async def judge(self, raw: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[judging.Finding]:
         """Call `judging.judge` in a thread, because compiling an expression of 10 KiB takes time."""
         started = time.perf_counter()
-        spec = raw.get("spec") or {}
-        peers = self.peers.of(spec.get("driver", ""), (spec.get("pool") or {}).get("name", ""))
-        findings = await asyncio.to_thread(judging.judge, raw, old, peers, self.environment)
+        if raw.get("kind") == names.DRIVER_KIND:
+            findings = await asyncio.to_thread(judging.judge_driver, raw, old, self.environment)
+        else:
+            spec = raw.get("spec") or {}
+            peers = self.peers.of(spec.get("driver", ""), (spec.get("pool") or {}).get("name", ""))
+            findings = await asyncio.to_thread(judging.judge, raw, old, peers, self.environment)
         self.metrics.review_seconds.observe(time.perf_counter() - started)
         self.metrics.reviews.labels("refused" if findings else "allowed").inc()
         return findings
@@ -209,19 +213,17 @@ def make_registry(
     async def login(**_: Any) -> kopf.AiohttpSession:
         return await sessions.open()
 
-    @kopf.on.validate(  # type: ignore[arg-type]
-        names.GROUP,
-        names.VERSION,
-        names.SLICE_PLURAL,
-        id=HANDLER,
-        operations=["CREATE", "UPDATE"],
-        registry=registry,
-    )
     async def validate(body: kopf.Body, old: kopf.Body | None, name: str, **_: Any) -> None:
         findings = await admission.judge(dict(body), None if old is None else dict(old))
         if findings:
-            log.info("refused", slice=name, findings=list(map(str, findings)))
-            raise kopf.AdmissionError(judging.message(name, findings), code=422)
+            log.info("refused", kind=body["kind"], name=name, findings=list(map(str, findings)))
+            raise kopf.AdmissionError(judging.message(name, findings, body["kind"]), code=422)
+
+    for path, plural in ((HANDLER, names.SLICE_PLURAL), (DRIVER_HANDLER, names.DRIVER_PLURAL)):
+        register = kopf.on.validate(
+            names.GROUP, names.VERSION, plural, id=path, operations=["CREATE", "UPDATE"], registry=registry
+        )
+        register(validate)  # type: ignore[arg-type]
 
     return registry
 

@@ -1,4 +1,4 @@
-"""Finds the problems of a SharingAffinitySlice, and words them as the API server does.
+"""Finds the problems of a SharingAffinitySlice or -Driver, and words them as the API server does.
 
 Paths, values and reasons follow the messages for a CEL selector of a DeviceClass, which drivers' authors
 know. The rules are elsewhere: the schema is in the CRD, `kubernetes_cel` compiles expressions, and `pools`
@@ -17,7 +17,14 @@ from typing import Any
 
 from kubernetes_cel import CompileError, Environment
 from sharing_affinity import pools
-from sharing_affinity.api import BadObject, MetadataSlice, names, parse_metadata_slice
+from sharing_affinity.api import (
+    AffinityDriver,
+    BadObject,
+    MetadataSlice,
+    names,
+    parse_affinity_driver,
+    parse_metadata_slice,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,14 +65,31 @@ def judge(
     return findings
 
 
-def message(name: str, findings: Sequence[Finding]) -> str:
+def judge_driver(
+    raw: Mapping[str, Any], old: Mapping[str, Any] | None, environment: Environment
+) -> list[Finding]:
+    """All problems of the SharingAffinityDriver ``raw``. ``old`` is the stored object."""
+    if old is not None and old.get("spec") == raw.get("spec"):
+        return []
+    try:
+        found = parse_affinity_driver(raw)
+    except BadObject as problem:
+        return [Finding(problem.path, "Invalid value", None, problem.problem)]
+    together = pools.extractor_problems([found], pools.estimates(environment))
+    return [
+        *_extractors(found, environment),
+        *(Finding("spec.sharingAffinity", "Forbidden", None, problem.message) for problem in together),
+    ]
+
+
+def message(name: str, findings: Sequence[Finding], kind: str = names.SLICE_KIND) -> str:
     """All problems in one line, as the API server writes them."""
     texts = list(map(str, findings))
     said = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
-    return f'{names.SLICE_KIND}.{names.GROUP} "{name}" is invalid: {said}'
+    return f'{kind}.{names.GROUP} "{name}" is invalid: {said}'
 
 
-def _extractors(found: MetadataSlice, environment: Environment) -> Iterator[Finding]:
+def _extractors(found: MetadataSlice | AffinityDriver, environment: Environment) -> Iterator[Finding]:
     for index, extractor in enumerate(found.extractors):
         path = f"spec.sharingAffinity[{index}].expression"
         try:

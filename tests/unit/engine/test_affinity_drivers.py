@@ -10,6 +10,7 @@ from harness import objects as o
 from harness.worlds import World
 
 from sharing_affinity.engine import PoolLocks, Unplaced
+from sharing_affinity.runtime.driver_conditions import driver_view
 
 JSON = dict[str, Any]
 GPU = "gpu.example.com"
@@ -195,3 +196,37 @@ def test_a_renewed_rule_ends_a_breach_and_settles_again():
     w.now += 30.0
     w.show(plain("eth1", "eth3"))
     assert (w.place("a", "A"), w.place("b", "B")) == (["eth1"], ["eth3"])
+
+
+def ready(w):
+    (status,) = w.engine.driver_statuses(w.now)
+    (found,) = (c for c in driver_view(status, rules_served=True)["conditions"] if c["type"] == "Ready")
+    return found["status"], found["reason"]
+
+
+@pytest.mark.parametrize(
+    ("typo", "reason"), [("parameters.(", "DoesNotCompile"), ("parameters.subnetId", "EvaluationFailed")]
+)
+def test_a_typo_in_an_extractor_ends_readiness(typo, reason):
+    w = world()
+    w.place("a", "A")
+    w.show(o.affinity_driver([{"name": "subnet", "expression": typo}]))
+    assert ready(w) == ready(w.restarted()) == ("False", reason)
+    w.show(o.affinity_driver())
+    assert ready(w) == ("True", "PoolsReady")
+
+
+def test_a_pool_whose_extractor_does_not_compile_is_not_shown_as_usable():
+    (pool,) = pools(world(o.affinity_driver([{"name": "subnet", "expression": "parameters.("}]))).values()
+    assert (pool.status, pool.reason) == (False, "DoesNotCompile")
+
+
+def test_neither_a_shortage_nor_one_bad_claim_ends_readiness():
+    w = world()
+    w.place("a", "A")
+    w.place("b", "B")
+    for seen in (w.restarted(), w):
+        seen.refuse("number", configs=[o.config(o.nic(subnetID=7))])
+        assert ready(seen) == ("True", "PoolsReady")
+        seen.refuse("c", "C")
+        assert ready(seen) == ("True", "PoolsReady")
