@@ -111,7 +111,8 @@ def test_commands_work_with_the_role_view_alone(story: Story) -> None:
     assert devices(story, content) == {"eth1": {"subnet": "b"}, "eth2": None}
     assert unseen(content) == {}
 
-    content = read("explain", viewer, "pod", "mine")
+    content = read("explain", viewer, "pod", "mine", code=1)
+    assert content["reason"] == "OperatorUnavailable"
     assert (content["node"], content["devices"][0]["device"]) == (story.there, "eth2")
     assert unseen(content) == {"Node": None, "PersistentVolume": None}
     assert yaml.safe_load(command("locks", viewer, "-o", "yaml")[1])["pools"]
@@ -121,8 +122,8 @@ def test_commands_work_with_the_role_view_alone(story: Story) -> None:
 def test_commands_work_with_the_roles_of_the_product(story: Story, role: str) -> None:
     caller = story.caller("caller", role=role)
     assert unseen(read("locks", caller)) == {}
-    content = read("explain", caller, "pod", f"{story.namespace}/mine")
-    assert content["node"] == story.there
+    content = read("explain", caller, "pod", f"{story.namespace}/mine", code=1)
+    assert (content["node"], content["reason"]) == (story.there, "OperatorUnavailable")
     expected = {"Node": None, "PersistentVolume": None} if role.endswith("view") else {}
     assert unseen(content) == expected
 

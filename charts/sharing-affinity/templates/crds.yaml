@@ -117,6 +117,7 @@ spec:
                   Accepted: every extractor compiles and the cost budget holds. OthersAffected: workloads that exist
                   rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
                   Ready: the operator allocates from all pools. ExtractorsHealthy: no extractor fails on a claim.
+                  KeysConsistent: no device has holders with different keys.
                   Overridden: the driver publishes extractors of its own.
                 items:
                   properties:

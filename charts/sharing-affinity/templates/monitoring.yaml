@@ -2176,6 +2176,15 @@ spec:
         severity: critical
   - name: sharing-affinity.health
     rules:
+    - alert: SharingAffinityMixedKeys
+      annotations:
+        description: Run sharing-affinity locks, and delete the pods of the claims that it names first.
+        runbook: docs/troubleshooting.md#sharingaffinitymixedkeys
+        summary: Pods with different settings share {{ "{{" }} $value }} devices
+      expr: max(sharing_affinity_mixed_devices) > 0
+      for: 1m
+      labels:
+        severity: critical
     - alert: SharingAffinityNoLeader
       annotations:
         description: New pods wait for shared devices. Running pods continue.

@@ -137,6 +137,39 @@ rules:
   - persistentvolumeclaims
   verbs:
   - list
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - sharing-affinity-operator
+  resources:
+  - clusterrolebindings
+  verbs:
+  - get
+- apiGroups:
+  - coordination.k8s.io
+  resourceNames:
+  - sharing-affinity-operator
+  resources:
+  - leases
+  verbs:
+  - get
+- apiGroups:
+  - admissionregistration.k8s.io
+  resources:
+  - validatingadmissionpolicies
+  - validatingadmissionpolicybindings
+  - mutatingadmissionpolicies
+  - mutatingadmissionpolicybindings
+  verbs:
+  - list
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - sharing-affinity
+  resources:
+  - validatingwebhookconfigurations
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -216,6 +249,7 @@ rules:
   - watch
   - create
   - update
+  - delete
 - apiGroups:
   - resource.k8s.io
   resources:
@@ -294,6 +328,22 @@ rules:
   - persistentvolumeclaims
   verbs:
   - list
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - sharing-affinity-operator
+  resources:
+  - clusterrolebindings
+  verbs:
+  - get
+- apiGroups:
+  - coordination.k8s.io
+  resourceNames:
+  - sharing-affinity-operator
+  resources:
+  - leases
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

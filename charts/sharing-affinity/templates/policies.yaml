@@ -1,6 +1,58 @@
 {{- /* Made by tools/chart.py from manifests/policies: change it there. */ -}}
 {{- if .Values.policies.enabled }}
 apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-restored-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: '''sharingaffinity.dev/allocation'' in object.metadata.?annotations.orValue({})'
+    name: has-a-record
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      resources:
+      - resourceclaims
+      scope: '*'
+  mutations:
+  - jsonPatch:
+      expression: '[JSONPatch{op: ''remove'', path: ''/metadata/annotations/sharingaffinity.dev~1allocation''}]'
+    patchType: JSONPatch
+  reinvocationPolicy: Never
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-restored-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-restored-claims
+---
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: sharing-affinity-fence-claims
@@ -162,6 +214,57 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: sharing-affinity-keep-rules
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: oldObject.metadata.name == 'sharing-affinity-' + oldObject.spec.?deviceSelector.?driver.orValue('') && oldObject.spec.taint.key == 'sharingaffinity.dev/managed' && oldObject.spec.taint.effect == 'NoSchedule'
+    name: is-a-fence
+  - expression: oldObject.metadata.?annotations[?'sharingaffinity.dev/unprotected'].orValue('') != 'true'
+    name: is-protected
+  - expression: |-
+      !(request.userInfo.username in [
+
+        'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator',
+        'system:serviceaccount:kube-system:generic-garbage-collector',
+        'system:kube-controller-manager'])
+    name: is-neither-operator-nor-garbage-collector
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      - DELETE
+      resources:
+      - devicetaintrules
+      scope: '*'
+  validations:
+  - expression: request.operation == 'UPDATE' && variables.sameTaint && variables.noNewOwner
+    message: without this rule, kube-scheduler puts pods with different settings on one device. To renew the rule, set spec.taint.timeAdded to null. To turn sharing affinity off, follow docs/uninstall.md and delete the SharingAffinityDriver. To override this check, first annotate the rule with sharingaffinity.dev/unprotected=true
+    reason: Forbidden
+  variables:
+  - expression: object.spec.?deviceSelector == oldObject.spec.?deviceSelector && object.spec.taint.key == oldObject.spec.taint.key && object.spec.taint.effect == oldObject.spec.taint.effect
+    name: sameTaint
+  - expression: object.metadata.?ownerReferences.orValue([]).all(o, o in oldObject.metadata.?ownerReferences.orValue([]))
+    name: noNewOwner
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: sharing-affinity-operator-rules
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -177,6 +280,9 @@ spec:
   - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
     name: is-the-operator
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - resource.k8s.io
@@ -185,11 +291,13 @@ spec:
       operations:
       - CREATE
       - UPDATE
+      - DELETE
       resources:
       - devicetaintrules
+      scope: '*'
   validations:
   - expression: |-
-      variables.driver != '' && object.metadata.name == 'sharing-affinity-' + variables.driver && !has(object.spec.deviceSelector.pool) && !has(object.spec.deviceSelector.device) && object.spec.taint.key == 'sharingaffinity.dev/managed' && object.spec.taint.effect == 'NoSchedule' && object.metadata.?ownerReferences.orValue([]).exists(o,
+      request.operation != 'DELETE' && variables.driver != '' && object.metadata.name == 'sharing-affinity-' + variables.driver && !has(object.spec.deviceSelector.pool) && !has(object.spec.deviceSelector.device) && object.spec.taint.key == 'sharingaffinity.dev/managed' && object.spec.taint.effect == 'NoSchedule' && object.metadata.?ownerReferences.orValue([]).exists(o,
 
         o.kind == 'SharingAffinityDriver' && o.name == variables.driver)
     message: the operator may write only the DeviceTaintRule sharing-affinity-DRIVER of a SharingAffinityDriver, which taints the devices of this driver with sharingaffinity.dev/managed:NoSchedule
@@ -213,6 +321,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - resource.k8s.io
@@ -224,6 +335,7 @@ spec:
       resources:
       - resourceclaims
       - resourceclaims/status
+      scope: '*'
   validations:
   - expression: |-
       variables.operator || (
@@ -256,6 +368,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - resource.k8s.io
@@ -266,6 +381,7 @@ spec:
       - UPDATE
       resources:
       - resourceclaimtemplates
+      scope: '*'
   validations:
   - expression: variables.unchanged || variables.annotations.all(k, !k.startsWith('sharingaffinity.dev/'))
     message: annotations sharingaffinity.dev/ on claims are written by the operator; a template may not carry them
@@ -275,6 +391,63 @@ spec:
     name: unchanged
   - expression: 'has(object.spec.metadata) && has(object.spec.metadata.annotations) ? object.spec.metadata.annotations : {}'
     name: annotations
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-removal
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - sharingaffinity.dev
+      apiVersions:
+      - '*'
+      operations:
+      - DELETE
+      resources:
+      - sharingaffinitydrivers
+      scope: '*'
+    - apiGroups:
+      - apiextensions.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resourceNames:
+      - sharingaffinitydrivers.sharingaffinity.dev
+      resources:
+      - customresourcedefinitions
+      scope: '*'
+    - apiGroups:
+      - apps
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resourceNames:
+      - sharing-affinity-operator
+      resources:
+      - deployments
+      scope: '*'
+  validations:
+  - expression: variables.keepsRule
+    message: when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings. docs/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
+  variables:
+  - expression: request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
+    name: keepsRule
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -334,6 +507,23 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: sharing-affinity-keep-rules
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-keep-rules
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: sharing-affinity-operator-rules
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -381,4 +571,21 @@ spec:
   policyName: sharing-affinity-record-templates
   validationActions:
   - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-removal
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-removal
+  validationActions:
+  - Warn
 {{- end }}

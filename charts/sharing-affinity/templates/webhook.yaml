@@ -362,4 +362,28 @@ webhooks:
     scope: Cluster
   sideEffects: None
   timeoutSeconds: 5
+- admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sharing-affinity-webhook
+      namespace: {{ include "sharing-affinity.namespace" . }}
+      path: /drivers
+      port: 443
+  failurePolicy: Ignore
+  matchPolicy: Equivalent
+  name: drivers.webhook.sharingaffinity.dev
+  rules:
+  - apiGroups:
+    - sharingaffinity.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - sharingaffinitydrivers
+    scope: Cluster
+  sideEffects: None
+  timeoutSeconds: 5
 {{- end }}

@@ -76,6 +76,16 @@ class Cause(Enum):
         "wait; if it lasts, see the operator's log for what refuses changes of the claim",
         Actor.ADMINISTRATOR,
     )
+    NO_LEADER = (
+        "no operator leads, so no claim gets a device with sharing affinity",
+        "check that the pods of Deployment sharing-affinity-operator run, and read their logs",
+        Actor.ADMINISTRATOR,
+    )
+    LEADER_BLOCKED = (
+        "operator {leader} leads, but allocates nothing: {problem}",
+        "wait a moment; if this lasts, read the operator's log",
+        Actor.ADMINISTRATOR,
+    )
     ALLOCATED = (
         "all claims of the pod are allocated, so kube-scheduler places it",
         "see the pod's Events with `kubectl describe pod`",

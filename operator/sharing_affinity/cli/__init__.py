@@ -156,7 +156,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     except ModuleNotFoundError as error:
         if (error.name or "").partition(".")[0] in ("sharing_affinity", "kubernetes_cel"):
             raise
-        install = "pip install 'dra-sharing-affinity[operator]'"
+        install = "pip install '.[operator]' in a clone"
         print(f"sharing-affinity {args.command}: needs package {error.name}; run {install}", file=sys.stderr)
         return BAD_INPUT
     except BrokenPipeError:

@@ -50,7 +50,7 @@ def add_schedulers(parser: argparse._ActionsContainer) -> None:
         "--scheduler-names",
         default="default-scheduler",
         metavar="NAME,...",
-        help="allocate for pods with these schedulerNames (default: %(default)s)",
+        help="allocate for pods with these schedulerNames (default: default-scheduler)",
     )
 
 
@@ -60,7 +60,7 @@ def add_extractor_errors(parser: argparse._ActionsContainer) -> None:
         choices=("abort", "withhold"),
         default="abort",
         help="if an extractor fails on a claim: abort the allocation of its pod, or withhold the pool from "
-        "the claim and try others (default: %(default)s)",
+        "the claim and try others (default: abort)",
     )
 
 
@@ -69,6 +69,15 @@ def add_rule_fences(parser: argparse._ActionsContainer) -> None:
         "--rule-fences",
         action="store_true",
         help="count DeviceTaintRules of beta versions as fences, too (Kubernetes 1.36 with the feature gate)",
+    )
+
+
+def add_lease(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--lease",
+        type=lambda text: text and namespaced_name(text),
+        metavar="NAMESPACE/NAME",
+        help="the operator's Lease; empty if it runs without leader election (default: the installed one)",
     )
 
 
@@ -84,6 +93,13 @@ def add_output(parser: argparse.ArgumentParser, wide: str = "") -> None:
         metavar="FORM",
         help=f"{', '.join(forms)} (default: table){more}",
     )
+
+
+def namespaced_name(text: str) -> str:
+    """An argument's type: ``NAMESPACE/NAME``."""
+    if not re.fullmatch(r"[^/]+/[^/]+", text):
+        raise argparse.ArgumentTypeError("must be NAMESPACE/NAME")
+    return text
 
 
 def duration(text: str) -> float:

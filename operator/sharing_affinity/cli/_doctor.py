@@ -1,23 +1,21 @@
-"""The checks of ``sharing-affinity doctor``."""
+"""The order of the checks of ``sharing-affinity doctor``, and those of Kubernetes itself."""
 
 from __future__ import annotations
 
 import re
-import sys
 from collections import defaultdict
-from collections.abc import AsyncIterator, Sequence
-from dataclasses import asdict, dataclass, replace
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
-from sharing_affinity.cli import FINDINGS, GOOD
+from sharing_affinity.cli._verdicts import OK, UNKNOWN, WRONG, Finding, seen
+from sharing_affinity.cli._verdicts import show as show
 
 if TYPE_CHECKING:
     from sharing_affinity.runtime.client import Client
 
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
-OK, UNKNOWN, WRONG = "ok", "unknown", "wrong"
 GATES = {"allowMultipleAllocations": "DRAConsumableCapacity", "taints": "DRADeviceTaints"}
 """Fields of a device that an API server drops if the feature gate is off."""
 _DRIVER_RIGHTS = (
@@ -31,26 +29,25 @@ _DRIVER_RIGHTS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """The result of one check, and what to do about it."""
+async def check(
+    client: Client, driver: str | None, account: str | None, lease: str | None = None
+) -> list[Finding]:
+    """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
+    rights matter."""
+    from sharing_affinity.cli import _doctor_drivers, _doctor_installation, _leader
+    from sharing_affinity.engine import Options
 
-    check: str
-    verdict: str
-    found: str
-    remedy: str = ""
-
-
-async def check(client: Client, driver: str, account: str | None) -> list[Finding]:
-    """All findings, good and bad. ``account``: the driver's ServiceAccount, if its rights matter."""
     findings = [await version(client)]
-    findings += [finding async for finding in _fields(client, driver)]
-    if account is not None:
+    findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
+    leader = await _leader.find(client, lease)
+    findings += _doctor_installation.operator(leader)
+    findings += await seen("policies", _doctor_installation.policies(client))
+    findings += await seen("webhook", _doctor_installation.webhook(client))
+    if driver and account:
         findings.append(await _rights(client, driver, account))
-    findings += [finding async for finding in _declared(client, driver)]
-    findings += [finding async for finding in _slices(client, driver)]
-    findings += [finding async for finding in runtimes(client)]
-    return findings
+    options = leader.options if leader and leader.options else Options()
+    findings += await seen("drivers", _doctor_drivers.drivers(client, driver, options))
+    return findings + await seen("runtime", runtimes(client))
 
 
 async def version(client: Client) -> Finding:
@@ -131,58 +128,6 @@ async def _rights(client: Client, driver: str, account: str) -> Finding:
     return Finding("rights", OK, f"{account} has all rights that a driver needs")
 
 
-async def _declared(client: Client, driver: str) -> AsyncIterator[Finding]:
-    """The SharingAffinityDriver of this name, if there is one."""
-    from sharing_affinity.api.reasons import OTHERS_AFFECTED
-    from sharing_affinity.runtime import snapshot
-    from sharing_affinity.runtime.kinds import DRIVERS
-
-    for raw in await snapshot.read(client, (DRIVERS,)):
-        if raw["metadata"]["name"] != driver:
-            continue
-        conditions = (raw.get("status") or {}).get("conditions") or ()
-        false = [c for c in conditions if c["status"] == "False" and c["type"] != OTHERS_AFFECTED]
-        for condition in false:
-            found = f"{condition['type']} is False: {condition['message']}"
-            yield Finding("object", WRONG, found, f"see 'kubectl describe {names.DRIVER_KIND} {driver}'")
-        what = f"{names.DRIVER_KIND} {driver}"
-        if not conditions:
-            yield Finding("object", WRONG, f"{what} has no conditions", "check that the operator runs")
-        elif not false:
-            yield Finding("object", OK, f"{what} is ready")
-
-
-async def _slices(client: Client, driver: str) -> AsyncIterator[Finding]:
-    from sharing_affinity.runtime import snapshot
-    from sharing_affinity.runtime.kinds import METADATA, SLICES
-
-    pools: dict[str, list[dict[str, Any]]] = defaultdict(list)
-    for raw in await snapshot.read(client, (SLICES, replace(METADATA, optional=True))):
-        if raw["spec"]["driver"] == driver:
-            pools[raw["spec"]["pool"]["name"]].append(raw)
-    if not pools:
-        remedy = "check that the driver's pods run, and read their logs"
-        yield Finding("slices", WRONG, f"driver {driver} publishes no slices", remedy)
-        return
-    good = 0
-    for pool, members in sorted(pools.items()):
-        false = [
-            condition["message"]
-            for raw in members
-            for condition in (raw.get("status") or {}).get("conditions") or ()
-            if condition["status"] == "False"
-        ]
-        kinds = {raw["kind"] for raw in members}
-        if false:
-            yield Finding("slices", WRONG, f"pool {pool}: {false[0]}", "see 'kubectl get sas -o yaml'")
-        elif SLICES.kind not in kinds:
-            remedy = "read the log of the driver's pod on its node"
-            yield Finding("slices", WRONG, f"pool {pool} has no ResourceSlice", remedy)
-        else:
-            good += 1
-    yield Finding("slices", OK, f"{good} of {len(pools)} pools have no problem")
-
-
 async def runtimes(client: Client) -> AsyncIterator[Finding]:
     """Whether the nodes can give devices to containers."""
     from sharing_affinity.runtime import snapshot
@@ -211,17 +156,3 @@ def runtime(version: str, nodes: str) -> Finding:
             "runtime", UNKNOWN, f"{version} on {nodes}: CDI is off by default", "set enable_cdi = true"
         )
     return Finding("runtime", OK, f"{version} on {nodes} supports CDI")
-
-
-def show(findings: Sequence[Finding], output: str) -> int:
-    """Print the findings. Returns the exit code."""
-    from sharing_affinity.cli import _output
-
-    healthy = all(finding.verdict != WRONG for finding in findings)
-    if output != "table":
-        content = {"healthy": healthy, "findings": [asdict(finding) for finding in findings]}
-        sys.stdout.write(_output.as_text(content, output))
-    else:
-        rows = [(finding.verdict, finding.check, finding.found, finding.remedy) for finding in findings]
-        _output.table("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
-    return GOOD if healthy else FINDINGS

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import Claim, Pod, fence_of, names, parse_claim, parse_pod
 from sharing_affinity.api import record as records
+from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.cli._files import NAMESPACED, Document, InputError, check_version, located, read
 from sharing_affinity.engine import (
@@ -54,6 +55,9 @@ class Simulation:
     decisions: dict[PodKey, Decision] = field(default_factory=dict)
     notes: dict[PodKey, str] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
+    now: float = EPOCH
+    outage: Finding | None = None
+    """Why the operator of the cluster allocates nothing."""
 
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""

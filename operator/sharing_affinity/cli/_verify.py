@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sharing_affinity.api import names
 from sharing_affinity.api.reasons import POD_CONDITION_REASONS, Reason
 from sharing_affinity.cli import NO_ACCESS, CommandError, _verify_plan
-from sharing_affinity.cli._doctor import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.cli._verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.runtime import preflight, snapshot
 from sharing_affinity.runtime.client import ApiError, NoAnswerError
 from sharing_affinity.runtime.kinds import CLAIMS, EVENTS, FEEDS, PODS, Kind

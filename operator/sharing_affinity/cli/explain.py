@@ -31,8 +31,10 @@ examples:
   sharing-affinity explain pod web-0 -o wide    a line for each node and device
   sharing-affinity explain pod web-0 -f objects.yaml
 
-Exit code: 0 if each pod is or could be placed, 1 if not.
+Exit code: 0 if each pod is or can be placed, 1 if not.
 """
+_OUTAGE = "OperatorUnavailable"
+"""The reason of a pod that would get devices if the operator worked."""
 _REPAIRED = 60.0
 """Seconds after which the operator surely looks at bound pods without an allocation."""
 
@@ -44,7 +46,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "explain",
         help="explain why a pod is pending",
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
-        "can do it. If the pod could be placed now, show the devices that it would get.",
+        "can do it. If the pod could be placed now, show the devices that it would get. In a cluster, the "
+        "flags for decisions default to the settings of the leading operator.",
         epilog=_EPILOG,
     )
     target = parser.add_argument(
@@ -60,6 +63,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _arguments.add_output(parser, wide="has each node and device on its own line")
     _arguments.add_files(parser, "read these files instead of a cluster", required=False)
     simulate.add_engine(parser)
+    parser.set_defaults(scheduler_names=None, extractor_errors=None)
+    _arguments.add_lease(parser)
     _arguments.add_cluster(parser)
 
 
@@ -85,8 +90,8 @@ def _target(words: Sequence[str]) -> str:
     if len(named) > 1:
         raise CommandError(f'can only explain "pod NAME", not "{" ".join(words)}"')
     word = named[0] if named else ""
-    kind, _, name = word.partition("/")
-    return name if kind in KINDS else word
+    kind, slash, name = word.partition("/")
+    return name if slash and kind in KINDS else word
 
 
 def run(args: argparse.Namespace) -> int:
@@ -100,9 +105,9 @@ def run(args: argparse.Namespace) -> int:
         simulation = _offline.load(args.filename, simulate.options_of(args))
         namespace = namespace or "default"
     else:
-        namespace, sight = _access.ask(args, lambda client: _look(client, namespace))
-        unseen = _access.as_json(sight)
-        simulation = _of_cluster(sight.objects, unseen, args)
+        from sharing_affinity.cli import _live
+
+        namespace, simulation, unseen = _access.ask(args, lambda client: _live.load(client, namespace, args))
     if name:
         content = explanation(simulation, (namespace, name))
         content["unseen"] = unseen
@@ -120,48 +125,18 @@ def run(args: argparse.Namespace) -> int:
     elif name:
         _show(content, wide=args.output == "wide")
     elif pods:
-        rows = [(f"{p['namespace']}/{p['name']}", _reason(p) or "-", p["node"] or p["message"]) for p in pods]
+        rows = [
+            (f"{p['namespace']}/{p['name']}", _reason(p) or "-", p["message"] or p["node"] or "")
+            for p in pods
+        ]
         _output.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
     else:
         where = "any namespace" if args.all_namespaces else f'namespace "{namespace}"'
         print(f"no pending pods with claims in {where}")
     _access.warn(unseen)
-    return GOOD if all(pod["node"] is not None for pod in pods) else FINDINGS
-
-
-async def _look(client: Client, namespace: str) -> tuple[str, Any]:
-    """Everything the operator looks at, as far as the caller may list it."""
-    from sharing_affinity.cli import _access
-    from sharing_affinity.runtime import kinds, snapshot
-
-    namespace = namespace or await client.login.namespace()
-    sight = await snapshot.look(client, kinds.FEEDS, namespace)
-    _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
-    return namespace, sight
-
-
-def _of_cluster(
-    objects: list[dict[str, Any]], unseen: list[dict[str, Any]], args: argparse.Namespace
-) -> Simulation:
-    """The engine over a cluster's objects; what it does not understand is left out, as the operator does."""
-    from sharing_affinity.api import parse_pod
-    from sharing_affinity.cli import _offline, simulate
-    from sharing_affinity.engine import Applied, Engine
-
-    engine = Engine(simulate.options_of(args))
-    pods, claims = {}, {}
-    if any(entry["kind"] == "Node" for entry in unseen):
-        objects = [*objects, *_offline.nodes_of_slices(objects)]
-    for raw in objects:
-        problem = engine.observe(Applied(raw), _offline.EPOCH).problem
-        if problem is not None:
-            print(f"warning: ignored: {problem}", file=sys.stderr)
-        elif raw["kind"] == "Pod":
-            pod = parse_pod(raw)
-            pods[pod.key] = pod
-        elif raw["kind"] == "ResourceClaim":
-            claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
-    return _offline.Simulation(engine, {}, pods, claims)
+    if simulation.outage and not any(pod["finding"] == _finding(simulation.outage) for pod in pods if name):
+        print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
+    return GOOD if all(pod["node"] is not None and pod["reason"] != _OUTAGE for pod in pods) else FINDINGS
 
 
 def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
@@ -208,10 +183,12 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
             content.update(node=None, message=message, finding=_finding(misfit))
         return content
     # A claim of a bound pod gets another allocation only after a while.
-    after = _REPAIRED if pod.node_name else 0.0
+    after = simulation.now - _offline.EPOCH + (_REPAIRED if pod.node_name else 0.0)
     decision = _offline.decide(simulation.engine, key, after)
     if isinstance(decision, Placed):
         content.update(node=decision.node, reason="Allocatable")
+        if outage := simulation.outage:
+            content.update(reason=_OUTAGE, message=outage.sentence, finding=_finding(outage))
         content["devices"] = [
             {name: result[name] for name in ("request", "driver", "pool", "device")}
             for write in decision.writes
@@ -226,6 +203,8 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
         content["message"] = content["message"] or decision.finding.sentence
         content["finding"] = _finding(decision.finding)
         content["finding"]["reason"] += _similar(simulation, pod, decision.finding)
+    elif simulation.outage:
+        content["finding"] = _finding(simulation.outage)
     if isinstance(decision, Unplaced):
         content["requests"] = [_keys.as_json(found) for found in _offline.claim_keys(simulation.engine, key)]
         content["rest"] = [{**_finding(reason), "nodes": count} for reason, count in decision.diagnosis.rest]
@@ -288,7 +267,7 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
 
     pod, reason = f"pod {content['namespace']}/{content['name']}", _reason(content)
     finding = content["finding"]
-    if content["node"] is not None:
+    if content["node"] is not None and reason != _OUTAGE:
         print(f"{pod}: {reason} on node {content['node']}")
         if content["devices"]:
             rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
@@ -301,6 +280,7 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
     message = finding["reason"] if finding else content["message"]
     if nodes or rest:
         message = f"0 of {len(nodes) + sum(entry['nodes'] for entry in rest)} nodes fit"
+        message += f"; also, {finding['reason']}" if finding else ""
     elif content["reason"] == "AlreadyAllocated":
         message = f"{content['message']}: {message}"
     print(_output.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
@@ -316,9 +296,10 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
         ]
         if rows:
             _output.table("", ("NODE", "DEVICE", "REASON"), rows)
-    reasons = [finding] if finding else [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
+    reasons = [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
     # Nodes without devices are of interest only where no other node has any.
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
+    reasons = [finding, *reasons] if finding else reasons
     advice = dict.fromkeys((entry["actor"], entry["advice"]) for entry in reasons if entry["advice"])
     if advice:
         print("What to do:")

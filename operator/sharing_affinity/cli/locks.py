@@ -72,11 +72,14 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
-    from sharing_affinity.cli import _access
-    from sharing_affinity.engine import Applied, Engine, Options
+    from dataclasses import replace
+
+    from sharing_affinity.cli import _access, _leader
+    from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.runtime import kinds, snapshot
 
-    engine = Engine(Options(rule_fences=args.rule_fences))
+    options = await _leader.options(client)
+    engine = Engine(replace(options, rule_fences=args.rule_fences or options.rule_fences))
     namespace = args.namespace or await client.login.namespace()
     sight = await snapshot.look(client, snapshot.LOCK_KINDS, namespace)
     _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLAIMS))

@@ -42,23 +42,25 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
     _arguments.add_rule_fences(parser)
 
 
-def options_of(args: argparse.Namespace) -> Any:
-    """The engine's options for an offline run, without waiting times."""
+def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
+    """The engine's options: the flags, over those ``learnt`` from an operator. Offline, nothing waits."""
+    from dataclasses import replace
+
     from sharing_affinity.api.gates import parse_gates
     from sharing_affinity.cli._files import InputError
     from sharing_affinity.engine import Options
 
     try:
-        gates = parse_gates(args.feature_gates)
+        given: dict[str, Any] = parse_gates(args.feature_gates)
     except ValueError as error:
         raise InputError([str(error)]) from None
-    return Options(
-        scheduler_names=frozenset(filter(None, args.scheduler_names.split(","))),
-        rule_fences=args.rule_fences,
-        fence_settle=0.0,
-        withhold_failing=args.extractor_errors == "withhold",
-        **gates,
-    )
+    if args.scheduler_names is not None:
+        given["scheduler_names"] = frozenset(filter(None, args.scheduler_names.split(",")))
+    if args.extractor_errors is not None:
+        given["withhold_failing"] = args.extractor_errors == "withhold"
+    if args.rule_fences:
+        given["rule_fences"] = True
+    return replace(learnt or Options(fence_settle=0.0), **given)
 
 
 def run(args: argparse.Namespace) -> int:

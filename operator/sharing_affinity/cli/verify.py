@@ -43,7 +43,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """0: the driver works; 1: something is wrong; 2: bad input; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, _doctor, _verify, _verify_plan
+    from sharing_affinity.cli import _access, _verdicts, _verify, _verify_plan
 
     configs = _verify_plan.read(args.filename, args.driver)
-    return _doctor.show(_access.ask(args, lambda client: _verify.check(client, args, configs)), args.output)
+    return _verdicts.show(_access.ask(args, lambda client: _verify.check(client, args, configs)), args.output)

@@ -139,7 +139,7 @@ class Elector:
     The thread calls ``changed`` when leadership begins or ends. It calls ``restored`` once, if the Lease
     shows that the API server went back to an earlier state, and then stops. `leading`, `budget`, `renewed`
     and `outlived` can be read from any thread. ``identity`` must be unique for each process, so that a
-    restarted process is not taken for its predecessor.
+    restarted process is not taken for its predecessor. Each renewal writes the ``annotations``.
     """
 
     def __init__(
@@ -152,6 +152,7 @@ class Elector:
         timing: Timing,
         changed: Callable[[], None] = lambda: None,
         restored: Callable[[RestoredError], None] = lambda error: None,
+        annotations: Callable[[], dict[str, str]] = dict,
         random: Random,
         clock: Callable[[], float] = elapsed,
     ) -> None:
@@ -163,7 +164,7 @@ class Elector:
         #: When this process last became the leader, by ``clock``. No other replica has led since.
         self.since = 0.0
         self._connect, self._changed, self._restored = connect, changed, restored
-        self._namespace, self._name = namespace, name
+        self._namespace, self._name, self._annotations = namespace, name, annotations
         self._clock, self._random = clock, random
         self._renewed: float | None = None
         self._renewed_at_server = 0.0
@@ -284,11 +285,16 @@ class Elector:
             body = {
                 "apiVersion": LEASES.group_version,
                 "kind": LEASES.kind,
-                "metadata": {"name": self._name, "namespace": self._namespace},
+                "metadata": {
+                    "name": self._name,
+                    "namespace": self._namespace,
+                    "annotations": self._annotations(),
+                },
                 "spec": wanted,
             }
             written = await client.request("POST", path.rpartition("/")[0], body=body, within=timeout)
         else:
+            lease["metadata"].setdefault("annotations", {}).update(self._annotations())
             written = await client.request("PUT", path, body={**lease, "spec": wanted}, within=timeout)
         seen = self._observe(seen, written, self._clock())
         self.holder = self.identity

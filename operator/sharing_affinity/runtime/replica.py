@@ -22,8 +22,9 @@ from typing import Any, Final
 
 import structlog
 
+from sharing_affinity import __version__
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime import audit, clock, mixed_keys, preflight
+from sharing_affinity.runtime import audit, clock, leader_report, mixed_keys, preflight, record_policy
 from sharing_affinity.runtime.claims_client import ClaimsClient
 from sharing_affinity.runtime.client import Client, Login, RestoredError
 from sharing_affinity.runtime.conditions import PodConditions
@@ -106,6 +107,7 @@ class Replica:
                 timing=settings.lease,
                 changed=lambda: _ignore(loop.call_soon_threadsafe(self._lead_changed)),
                 restored=lambda error: _ignore(loop.call_soon_threadsafe(self._fail, error)),
+                annotations=lambda: leader_report.encode(identity, settings.engine, self._obstacles()),
                 random=random,
             )
         else:
@@ -167,6 +169,10 @@ class Replica:
     def _lead_changed(self) -> None:
         self.controller.poke()
 
+    def _obstacles(self) -> list[str]:
+        """What keeps the holder of the Lease from allocating. The elector's thread calls this."""
+        return self.controller.obstacles() if self.elector.leading else ["it is just taking over"]
+
     def feed(self, kind: Kind) -> Reflector:
         """The watch of a kind, in whatever version."""
         return next(feed for feed in self.feeds if feed.kind.kind == kind.kind)
@@ -201,8 +207,11 @@ class Replica:
     async def start(self) -> None:
         """Check the server and start everything. Raises the errors of `preflight.check`, and OSError if the
         port is in use."""
-        version, kinds = await preflight.check(self.client, self.settings.namespace)
-        log.info("starting", server=version, namespace=self.settings.namespace)
+        # The client is closed here, because nobody calls `stop` after a failed start. It reopens by itself.
+        async with self.client:
+            version, kinds = await preflight.check(self.client, self.settings.namespace)
+            await record_policy.check(self.client, self.settings.namespace)
+        log.info("starting", version=__version__, server=version, namespace=self.settings.namespace)
         for kind in kinds:
             feed = Reflector(
                 self.client,

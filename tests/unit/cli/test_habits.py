@@ -199,7 +199,7 @@ def test_a_missing_extra_is_named(package: str, program: str, extra: str) -> Non
     code += f"; from {program} import main; sys.exit(main())"
     found = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
     assert found.returncode == 2
-    assert f"needs package {package}; run pip install 'dra-sharing-affinity[{extra}]'" in found.stderr
+    assert f"needs package {package}; run pip install '.[{extra}]' in a clone" in found.stderr
     assert len(found.stderr.splitlines()) == 1
 
 

@@ -12,7 +12,8 @@ from harness import objects as o
 from harness.commands import Cli
 
 from sharing_affinity.api.keys import shorten
-from sharing_affinity.cli import explain, make_parser
+from sharing_affinity.cli import _live, _offline, explain
+from sharing_affinity.engine import Options
 
 ROOT = Path(__file__).parents[3]
 JSON = dict[str, Any]
@@ -340,12 +341,11 @@ def test_a_lock_is_one_line_whatever_its_value(cli: Cli) -> None:
 
 def test_a_cluster_is_explained_without_its_invalid_objects(capsys: pytest.CaptureFixture[str]) -> None:
     """Invalid objects in files are errors. In a cluster they do not affect other objects."""
-    parser, _ = make_parser()
     odd = o.claim("odd")
     odd["spec"]["devices"]["requests"] = "many"
     objects = [raw for raw in (*BASE, odd, o.claim("p", "A"), o.pod("p")) if raw["kind"] != "Node"]
-    unseen = [{"kind": "Node", "namespace": None, "means": ""}]
-    simulation = explain._of_cluster(objects, unseen, parser.parse_args(["explain", "pod", "p"]))
+    objects += _offline.nodes_of_slices(objects)
+    simulation = _live.of_objects(objects, Options(fence_settle=0.0), _offline.EPOCH)
     content = explain.explanation(simulation, ("default", "p"))
     assert content is not None
     assert content["node"] == "node-a"

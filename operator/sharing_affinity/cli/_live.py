@@ -1,0 +1,55 @@
+"""Loads a cluster into an engine that has the settings of the cluster's operator."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from dataclasses import replace
+from typing import Any
+
+from sharing_affinity.api import parse_pod
+from sharing_affinity.cli import _access, _leader, _offline, simulate
+from sharing_affinity.cli._offline import Simulation
+from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.runtime import kinds, snapshot
+from sharing_affinity.runtime.client import Client
+
+
+async def load(
+    client: Client, namespace: str, args: argparse.Namespace
+) -> tuple[str, Simulation, list[dict[str, Any]]]:
+    """Read everything the operator looks at. Returns the namespace, the state, and what the caller may not
+    list."""
+    namespace = namespace or await client.login.namespace()
+    # The leader first: to find out that it was killed takes seconds, and the objects have to be fresh.
+    leader = await _leader.find(client, args.lease, quick=True)
+    sight = await snapshot.look(client, kinds.FEEDS, namespace)
+    _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
+    if leader is None and args.lease != "":
+        print(
+            "warning: cannot read the operator's Lease: its state and settings are unknown", file=sys.stderr
+        )
+    learnt = leader.options if leader else None
+    if leader and learnt and not leader.leads:
+        learnt = replace(learnt, fence_settle=0.0)  # nobody waits for a taint
+    nodes = _offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
+    simulation = of_objects([*sight.objects, *nodes], simulate.options_of(args, learnt), client.server_time)
+    simulation.outage = _leader.outage(leader)
+    return namespace, simulation, _access.as_json(sight)
+
+
+def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> Simulation:
+    """Build the state. An object that the engine does not understand is left out, as in the operator."""
+    engine = Engine(options)
+    pods, claims = {}, {}
+    for raw in objects:
+        problem = engine.observe(Applied(raw), now).problem
+        if problem is not None:
+            print(f"warning: ignored: {problem}", file=sys.stderr)
+        elif raw["kind"] == "Pod":
+            pod = parse_pod(raw)
+            pods[pod.key] = pod
+        elif raw["kind"] == "ResourceClaim":
+            claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
+    snapshot.settle(engine)
+    return Simulation(engine, {}, pods, claims, now=now)

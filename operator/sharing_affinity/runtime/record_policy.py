@@ -1,0 +1,32 @@
+"""Checks at start whether the admission policy lets this process write records.
+
+The policy admits the operator's ServiceAccount alone, whatever RBAC allows. Any other user would take the
+Lease from a working operator, and then allocate nothing.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.api import names
+from sharing_affinity.runtime.client import ApiError, Client
+from sharing_affinity.runtime.kinds import CLAIMS
+from sharing_affinity.runtime.preflight import UnfitServerError, probe
+
+POLICY: Final = "sharing-affinity-record-claims"
+
+
+async def check(client: Client, namespace: str) -> None:
+    """Create an annotated claim as a dry run. Raises `UnfitServerError` if the policy refuses it."""
+    claim = probe(namespace)
+    # Not the record itself, which is removed from new claims before the policy sees them.
+    claim["metadata"]["annotations"] = {f"{names.GROUP}/probe": ""}
+    try:
+        await client.request("POST", CLAIMS.item(namespace, "")[:-1], params={"dryRun": "All"}, body=claim)
+    except ApiError as error:
+        # Quotas and other policies for new claims do not concern the operator, which creates none.
+        if POLICY in error.message:
+            raise UnfitServerError(
+                f"admission policy {POLICY} would refuse every allocation of this user; log in as the "
+                "ServiceAccount sharing-affinity-operator (docs/install.md)"
+            ) from error

@@ -1,0 +1,32 @@
+"""What ``doctor`` and ``explain`` say about a cluster."""
+
+from __future__ import annotations
+
+import json
+
+import jsonschema
+
+from harness.commands import SCHEMAS
+from harness.operator import command
+
+
+def doctor(kubeconfig, *flags):
+    """Findings by verdict and check. Texts of the same check are joined."""
+    run = command(kubeconfig, "doctor", "-o", "json", *flags)
+    assert run.stdout, run.stderr
+    found = {"ok": {}, "unknown": {}, "wrong": {}}
+    for finding in json.loads(run.stdout)["findings"]:
+        texts = found[finding["verdict"]]
+        texts[finding["check"]] = f"{texts.get(finding['check'], '')}{finding['found']}\n"
+    assert run.returncode == bool(found["wrong"])
+    return found
+
+
+def explain(kubeconfig, namespace, pod, *flags):
+    """Exit code, reason, and the causes of the pod and of nodes with devices."""
+    run = command(kubeconfig, "explain", "pod", pod, "-n", namespace, "-o", "json", *flags)
+    assert run.stdout, run.stderr
+    content = json.loads(run.stdout)
+    jsonschema.validate(content, json.loads((SCHEMAS / "explain.schema.json").read_text()))
+    causes = {entry["cause"] for entry in (content["finding"], *content["nodes"]) if entry}
+    return run.returncode, content["reason"], causes

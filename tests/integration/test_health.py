@@ -1,0 +1,101 @@
+"""``doctor`` and ``explain`` say what is true about the installation, with an operator and without one."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from harness import webhook
+from harness.adopted import DRIVERS, conditions, contend
+from harness.health import doctor, explain
+from harness.operator import MERGE, RBAC, SYSTEM, Site, command, eventually, install, running
+
+from e2e.errors import ApiError
+from e2e.product import LEASE
+
+FLAGS = ("--fence-settle=1", "--cool-down=2")
+BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
+
+
+def test_doctor_follows_the_installation(own_control_plane):
+    cluster, admin = own_control_plane, own_control_plane.kubeconfig
+    site = Site(cluster, "default")
+    found = doctor(admin)
+    assert (set(found["wrong"]), set(found["unknown"])) == ({"leader", "policies"}, {"webhook"})
+
+    with running(install(cluster), *FLAGS) as operator:
+        contend(site)
+        with webhook.serving(cluster, webhook.install(cluster)):
+            found = doctor(site.caller("admin", role="sharing-affinity-admin"))
+        assert found["wrong"] == {}, "a shortage is no fault"
+        assert set(found["ok"]) >= {"leader", "version", "policies", "webhook", "object", "slices"}
+        assert operator.identity in found["ok"]["leader"]
+
+        typo = {"spec": {"sharingAffinity": [{"name": "subnet", "expression": "parameters.("}]}}
+        cluster.request("PATCH", f"{DRIVERS}/{site.driver}", typo, content_type=MERGE)
+        eventually("Ready to end", lambda: conditions(site)["Ready"]["reason"] == "DoesNotCompile")
+        only_warn = {"spec": {"validationActions": ["Warn"]}}
+        cluster.request("PATCH", f"{BINDINGS}/sharing-affinity-keep-rules", only_warn, content_type=MERGE)
+        operator.kill()
+    wrong = doctor(admin)["wrong"]
+    assert set(wrong) == {"leader", "policies", "webhook", "object", "slices"}
+    assert "sharing-affinity-keep-rules" in wrong["policies"]
+    assert "does not compile" in wrong["object"]
+
+
+def test_doctor_judges_drivers_without_an_operator(kubeconfig, site):
+    def slices(driver):
+        return doctor(site.cluster.kubeconfig, "--driver", driver)["wrong"]["slices"]
+
+    node = site.node("n1")
+    site.publish(node, extractors=None, fenced=False)
+    assert "has no sharing affinity" in slices(site.driver)
+    assert f'did you mean "{site.driver}"' in slices(site.driver[1:])
+    site.publish(node, fenced=False)
+    assert "lacks the taint" in slices(site.driver)
+
+
+def test_explain_has_the_leaders_settings_and_notices_its_end(kubeconfig, site):
+    viewer = site.caller("viewer", role="sharing-affinity-view")
+    site.publish(site.node("n1"))
+    site.run("pod", schedulerName="other")
+
+    def said(*flags):
+        return explain(viewer, site.namespace, "pod", *flags)
+
+    with running(kubeconfig, "--scheduler-names=other", "--fence-settle=1h") as operator:
+        assert said() == (1, "FailedAffinityAllocation", {"TAINTED_LATELY"})
+        assert said("--scheduler-names=default-scheduler") == (1, "NotOurs", {"OTHER_SCHEDULER"})
+        operator.kill()
+    eventually("explain to notice", lambda: said() == (1, "OperatorUnavailable", {"NO_LEADER"}))
+    assert "no operator leads" in command(viewer, "explain", "pod", "pod").stdout
+    assert said("--lease=", "--scheduler-names=other") == (0, "Allocatable", set())
+
+
+def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
+    site, role = Site(own_control_plane, "default"), f"{RBAC}/clusterroles/sharing-affinity-operator"
+    site.publish(site.node("n1"))
+    with running(install(site.cluster), *FLAGS):
+        rules = [
+            r
+            for r in site.cluster.request("GET", role)["rules"]
+            if "resourceclaims/binding" not in r["resources"]
+        ]
+        site.cluster.request("PATCH", role, {"rules": rules}, content_type=MERGE)
+        site.run("pod")
+        found = eventually("the finding", lambda: doctor(site.cluster.kubeconfig)["wrong"]["leader"])
+        assert "leads, but allocates nothing: no allocation can be written" in found
+
+
+def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane):
+    cluster = own_control_plane
+    install(cluster)
+    claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "spec": {}}
+    claim["metadata"] = {"name": "probe", "annotations": {"sharingaffinity.dev/probe": ""}}
+    create = ("create", "--dry-run=server", "-f", "-")
+    eventually("the policy", lambda: not cluster.kubectl(*create, stdin=json.dumps(claim), check=False))
+    done = command(cluster.kubeconfig, "run", "--namespace", SYSTEM, "--http", "")
+    assert done.returncode == 3
+    assert "sharing-affinity-record-claims would refuse every allocation" in done.stderr.splitlines()[-1]
+    with pytest.raises(ApiError, match="not found"):
+        cluster.request("GET", LEASE)
