@@ -6,16 +6,14 @@ In each test a pod waits for the only device. kube-scheduler would use any gap t
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
 import textwrap
 
 import pytest
 from harness.adopted import DRIVERS, RULES, conditions, contend, is_ready, rule
 from harness.operator import MERGE, RECORD, ROOT, SUBNET, Site, command, eventually, install, running
+from harness.shell import shell
 
-from e2e import build, versions
 from e2e.api import ApiClient
 from e2e.errors import ApiError
 
@@ -29,22 +27,6 @@ def path(site):
 
 def patch(site, change):
     return site.cluster.request("PATCH", path(site), change, content_type=MERGE)
-
-
-def shell(site, script):
-    """Run kubectl commands as a reader of the manual would. Returns their warnings."""
-    (binaries,) = build.ensure(versions.kubernetes(site.cluster.kubernetes))
-    env = {
-        "PATH": f"{binaries}:{os.defpath}",
-        "HOME": str(site.cluster.folder),
-        "KUBECONFIG": str(site.cluster.kubeconfig),
-        "DRIVER": site.driver,
-    }
-    run = subprocess.run(
-        ["sh", "-ec", script], env=env, cwd=ROOT, capture_output=True, text=True, timeout=120
-    )
-    assert run.returncode == 0, run.stderr
-    return run.stderr
 
 
 def still_apart(site):
@@ -88,7 +70,7 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
     assert rule(site)["spec"] == before["spec"]
 
     (renew,) = re.findall(r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/drivers.md").read_text())
-    shell(site, renew.replace("DRIVER", site.driver))
+    shell(site.cluster, renew.replace("DRIVER", site.driver))
     assert rule(site)["spec"]["taint"]["timeAdded"] > before["spec"]["taint"]["timeAdded"]
     assert still_apart(site)
     assert rule(site)["metadata"]["uid"] == before["metadata"]["uid"]
@@ -99,12 +81,12 @@ def test_the_override_opens_the_rule_once(operator, site):
     (override,) = re.findall(
         r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/drivers.md").read_text()
     )
-    shell(site, override.replace("DRIVER", site.driver))
+    shell(site.cluster, override.replace("DRIVER", site.driver))
     patch(site, {"spec": {"taint": {"effect": "None"}}})
     eventually("the repair", lambda: rule(site)["spec"]["taint"]["effect"] == "NoSchedule", process=operator)
     with pytest.raises(ApiError, match="To renew the rule"):
         site.cluster.request("DELETE", path(site))
-    shell(site, override.replace("DRIVER", site.driver))
+    shell(site.cluster, override.replace("DRIVER", site.driver))
     site.cluster.request("DELETE", path(site))
     eventually("a new rule", lambda: rule(site), process=operator)
 
@@ -113,13 +95,13 @@ def test_replacing_the_object_warns_unless_the_rule_stays(operator, site, tmp_pa
     contend(site)
     file, before = tmp_path / "driver.json", rule(site)["metadata"]
     file.write_text(json.dumps(restored(site.cluster.request("GET", f"{DRIVERS}/{site.driver}"))))
-    assert shell(site, f"kubectl replace --force --cascade=orphan -f {file}") == ""
+    assert shell(site.cluster, f"kubectl replace --force --cascade=orphan -f {file}") == ""
     eventually(
         "the new owner", lambda: rule(site)["metadata"]["ownerReferences"] != before["ownerReferences"]
     )
     assert still_apart(site)
     assert rule(site)["metadata"]["uid"] == before["uid"]
-    assert WARNING in shell(site, f"kubectl replace --force -f {file}")
+    assert WARNING in shell(site.cluster, f"kubectl replace --force -f {file}")
 
 
 def test_a_restored_rule_is_adopted_and_settles(operator, site):
@@ -177,22 +159,22 @@ def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
     close, turn_off, _helm, _cleanup, definitions, reopen = map(textwrap.dedent, blocks)
     with running(install(site.cluster), *FLAGS):
         contend(site)
-        shell(site, close)
-        assert WARNING in shell(site, turn_off)
+        shell(site.cluster, close, DRIVER=site.driver)
+        assert WARNING in shell(site.cluster, turn_off, DRIVER=site.driver)
         eventually("the rule to go", lambda: rule(site) is None)
-    shell(site, "kubectl apply --server-side -k manifests/operator")
+    shell(site.cluster, "kubectl apply --server-side -k manifests/operator")
     for step in (
         "kubectl delete deployment -n sharing-affinity-system sharing-affinity-operator",
         definitions,
     ):
-        assert WARNING in shell(site, f"{step.strip()} --dry-run=server")
-    shell(site, "kubectl delete --wait=false -k manifests/overlays/local")
+        assert WARNING in shell(site.cluster, f"{step.strip()} --dry-run=server")
+    shell(site.cluster, "kubectl delete --wait=false -k manifests/overlays/local")
     eventually("cleanup", lambda: command(site.cluster.kubeconfig, "cleanup", "--yes").returncode == 0)
     site.run("late", "subnet-c")
     tried = eventually("kube-scheduler to try", lambda: site.condition_of("late", "PodScheduled"))
     assert (tried["status"], site.allocation("waiter")) == ("False", None)
     # The control: without the first step, this is what kube-scheduler does.
-    shell(site, reopen)
+    shell(site.cluster, reopen, DRIVER=site.driver)
     site.until_bound("waiter")
     assert site.allocation("waiter") == site.allocation("holder")
 

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 from harness import webhook
 from harness.adopted import DRIVERS, conditions, contend
 from harness.health import doctor, explain
 from harness.operator import MERGE, RBAC, SYSTEM, Site, command, eventually, install, running
+from harness.shell import shell
 
 from e2e.errors import ApiError
-from e2e.product import LEASE
+from e2e.product import LEASE, ROOT
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
@@ -87,7 +89,7 @@ def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
         assert "leads, but allocates nothing: no allocation can be written" in found
 
 
-def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane):
+def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane, tmp_path):
     cluster = own_control_plane
     install(cluster)
     claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "spec": {}}
@@ -99,3 +101,12 @@ def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane):
     assert "sharing-affinity-record-claims would refuse every allocation" in done.stderr.splitlines()[-1]
     with pytest.raises(ApiError, match="not found"):
         cluster.request("GET", LEASE)
+
+    (recipe,) = re.findall(
+        r"\[operator\]'\n(.*?)sharing-affinity run", (ROOT / "docs/install.md").read_text(), re.DOTALL
+    )
+    shell(cluster, recipe.replace("operator.kubeconfig", str(tmp_path / "config")))
+    with running(tmp_path / "config", *FLAGS):
+        site = Site(cluster, "default")
+        contend(site)
+        assert site.allocation("holder")

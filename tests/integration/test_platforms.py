@@ -5,15 +5,15 @@ from __future__ import annotations
 import json
 import os
 import re
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from harness import quotas
 from harness.operator import ACCOUNT, command, running
+from harness.shell import shell
 
-from e2e import build, controlplane, local, versions
+from e2e import controlplane, local
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, NAMESPACE, ROOT
@@ -51,14 +51,7 @@ def installed(cluster: Cluster) -> Cluster:
     """Operator and both drivers, installed with the commands of README."""
     blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
     operator, driver = (block for block in blocks if "kubectl apply" in block)
-    environment = {
-        "PATH": f"{build.output_dir(versions.kubernetes(cluster.kubernetes))}:{os.environ['PATH']}",
-        "HOME": str(cluster.folder),
-        "KUBECONFIG": str(cluster.kubeconfig),
-        "REGISTRY": REGISTRY,
-    }
-    script = operator + driver + driver.replace("driver-nic", "driver-fpga")
-    subprocess.run(["sh", "-ec", script], cwd=ROOT, env=environment, check=True, timeout=120)
+    shell(cluster, operator + driver + driver.replace("driver-nic", "driver-fpga"), REGISTRY=REGISTRY)
     return cluster
 
 

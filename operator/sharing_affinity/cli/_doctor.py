@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._verdicts import OK, UNKNOWN, WRONG, Finding, seen
-from sharing_affinity.cli._verdicts import show as show
 
 if TYPE_CHECKING:
     from sharing_affinity.runtime.client import Client

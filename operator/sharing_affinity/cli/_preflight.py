@@ -7,7 +7,8 @@ from collections.abc import AsyncIterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from sharing_affinity.cli import _admission, _preflight_pods
-from sharing_affinity.cli._doctor import OK, UNKNOWN, WRONG, Finding, runtimes, version
+from sharing_affinity.cli._doctor import runtimes, version
+from sharing_affinity.cli._verdicts import OK, WRONG, Finding, seen
 
 if TYPE_CHECKING:
     from sharing_affinity.cli._workloads import Workload
@@ -18,6 +19,8 @@ INSTALLED: Final = (
     ("apiextensions.k8s.io", "v1", "customresourcedefinitions"),
     ("rbac.authorization.k8s.io", "v1", "clusterroles"),
     ("rbac.authorization.k8s.io", "v1", "clusterrolebindings"),
+    ("admissionregistration.k8s.io", "v1", "mutatingadmissionpolicies"),
+    ("admissionregistration.k8s.io", "v1", "mutatingadmissionpolicybindings"),
     ("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies"),
     ("admissionregistration.k8s.io", "v1", "validatingadmissionpolicybindings"),
     ("admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations"),
@@ -43,20 +46,8 @@ async def check(client: Client, workloads: Sequence[Workload] = ()) -> list[Find
         ("runtime", runtimes(client)),
         ("claims", _claims(client)),
     ):
-        findings += await _seen(name, found)
+        findings += await seen(name, found)
     return findings
-
-
-async def _seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
-    """The findings of one check, or that the caller may not see what it needs."""
-    from sharing_affinity.runtime.client import ApiError
-
-    try:
-        return [finding async for finding in findings]
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        return [Finding(name, UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")]
 
 
 async def _gates(client: Client) -> AsyncIterator[Finding]:

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import quantity
 from sharing_affinity.api.core_objects import parse_node
-from sharing_affinity.cli._doctor import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.cli._verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.cli._workloads import Workload
 from sharing_affinity.nodes import static_reason
 from sharing_affinity.runtime import snapshot

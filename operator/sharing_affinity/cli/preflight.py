@@ -57,8 +57,8 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, _doctor, _preflight, _workloads
+    from sharing_affinity.cli import _access, _preflight, _verdicts, _workloads
 
     workloads = _workloads.read(args.manifests, args.namespace)
     findings = _access.ask(args, lambda client: _preflight.check(client, workloads))
-    return _doctor.show(findings, args.output)
+    return _verdicts.show(findings, args.output)
