@@ -18,6 +18,7 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import names
+from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.runtime.client import MERGE_PATCH, ApiError, Client, NoAnswerError
 from sharing_affinity.runtime.kinds import EVENTS, FEEDS
 from sharing_affinity.runtime.lease import micro_time
@@ -25,6 +26,8 @@ from sharing_affinity.runtime.pacing import Pacer
 
 CONTROLLER: Final = "sharingaffinity.dev/operator"
 NOTE_LIMIT: Final = 1000
+_URGENT: Final = NoticeReason.MIXED_KEYS
+"""Events with this reason are written first, however many others wait."""
 _VERSIONS: Final = {kind.kind: kind.group_version for kind in FEEDS}
 
 log = structlog.get_logger("events")
@@ -115,11 +118,13 @@ class Recorder:
         waiting = self._queue.get((about, reason))
         if waiting is not None and waiting.note != note:
             self._forget(waiting)
-        elif waiting is None and len(self._queue) >= self._longest:
+        elif waiting is None and len(self._queue) >= self._longest and reason != _URGENT:
             self._dropped()
             return False
         kind = "Warning" if warning else "Normal"
         self._queue[about, reason] = _Event(about, reason, note, kind, decision, self._wall())
+        if reason == _URGENT:
+            self._queue.move_to_end((about, reason), last=False)
         self._rest.clear()
         self._work.set()
         if series is None or now - series.told_at >= self._fold:

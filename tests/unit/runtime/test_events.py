@@ -109,3 +109,17 @@ async def test_only_the_newest_of_the_waiting_events_about_a_pod_is_written() ->
     await asyncio.wait([task])
 
     assert server.notes == ["no node", "no node"]
+
+
+async def test_mixed_keys_pass_a_full_queue():
+    server = Server()
+    recorder = recorder_for(server, lambda: 0.0)
+    for number in range(1001):
+        recorder.emit(About("Pod", "default", f"pod-{number}", str(number)), "NoDevice", "waits")
+    recorder.emit(POD, "MixedKeys", "mixed")
+    task = asyncio.create_task(recorder.run())
+    await recorder.flush(5.0)
+    task.cancel()
+    await asyncio.wait([task])
+
+    assert server.notes[0] == "mixed"
