@@ -31,7 +31,7 @@ from affinity_driver.kube import KubeClient, Login
 from e2e import local
 from e2e.cluster import Cluster, wait_for
 from e2e.options import Options
-from e2e.product import DRIVER_NAMESPACE, PYTHON_PATH, Product
+from e2e.product import DRIVER_NAMESPACES, PYTHON_PATH, Product
 
 NODE = "bench-node"
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
@@ -164,7 +164,9 @@ def driver(cluster: Cluster, profile: str, folder: str, *flags: str) -> Iterator
     """A driver process without kubelet, on a folder that it finds again under the same name."""
     root = ROOTS / folder
     root.mkdir(parents=True, exist_ok=True)
-    kubeconfig = cluster.service_account_kubeconfig(DRIVER_NAMESPACE, f"affinity-driver-{profile}", NODE)
+    kubeconfig = cluster.service_account_kubeconfig(
+        DRIVER_NAMESPACES[profile], f"affinity-driver-{profile}", NODE
+    )
     argv = [
         *(sys.executable, "-m", "affinity_driver", "run", f"--profile={profile}", f"--node-name={NODE}"),
         *(f"--kubeconfig={kubeconfig}", f"--kubelet-root-dir={root}", f"--cdi-dir={root / 'cdi'}"),

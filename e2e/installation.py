@@ -17,7 +17,7 @@ from e2e import product
 from e2e.cluster import Cluster, NodePaths, wait_for
 from e2e.errors import ApiError
 from e2e.images import archives
-from e2e.product import DRIVER_NAMESPACE, NAMESPACE, Process, Product
+from e2e.product import DRIVER_NAMESPACES, NAMESPACE, Process, Product
 
 LEASE = ("--lease-duration=3", "--renew-deadline=2", "--retry-period=0.5")
 """A takeover within seconds instead of the default's quarter of a minute."""
@@ -81,10 +81,8 @@ class AsPods:
         return f"{name.rpartition(':')[0]}:{self._tag}" if self._tag else name
 
     def driver(self, *flags: str, profile: str = "nic") -> None:
-        if (self._manifests / "driver-namespace").exists():  # in older revisions each driver has it
-            self._apply("driver-namespace")
         self._apply(f"driver-{profile}", *flags)
-        self._rollout("daemonset", f"affinity-driver-{profile}", DRIVER_NAMESPACE)
+        self._rollout("daemonset", f"affinity-driver-{profile}", DRIVER_NAMESPACES[profile])
         product.wait_published(self._cluster, self._node.name, profile, "--no-affinity" not in flags)
 
     def operators(self, *flags: str) -> None:
@@ -125,7 +123,7 @@ class AsPods:
         """Delete what runs, and wait until it is gone; rights, policies and custom resources stay."""
         kinds = (*product.WORKLOADS, "ValidatingWebhookConfiguration")
         self._delete([obj for obj in self._applied if obj["kind"] in kinds])
-        for namespace in (NAMESPACE, DRIVER_NAMESPACE):
+        for namespace in (NAMESPACE, *DRIVER_NAMESPACES.values()):
             path = f"/api/v1/namespaces/{namespace}/pods"
             wait_for(f"nothing runs in {namespace}", functools.partial(self._none, path))
 

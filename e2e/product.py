@@ -26,6 +26,7 @@ ROOT = Path(__file__).parent.parent
 MANIFESTS = ROOT / "manifests"
 NAMESPACE = "sharing-affinity-system"
 DRIVER_NAMESPACE = "sharing-affinity-drivers"
+DRIVER_NAMESPACES = {"nic": DRIVER_NAMESPACE, "fpga": f"{DRIVER_NAMESPACE}-fpga"}
 OPERATOR_ACCOUNT = "sharing-affinity-operator"
 LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/sharing-affinity-operator"
 WORKLOADS = ("Deployment", "DaemonSet", "PodDisruptionBudget")
@@ -93,8 +94,6 @@ class Product:
         """``kubectl apply -k`` of each folder under ``manifests/``, without the workloads in them, whose
         processes run here."""
         for overlay in overlays:
-            if overlay.startswith("driver-"):
-                self.cluster.apply(MANIFESTS / "driver-namespace/namespace.yaml")
             rendered = yaml.safe_load_all(self.cluster.kubectl("kustomize", str(MANIFESTS / overlay)))
             self.cluster.apply(*(obj for obj in rendered if obj and obj["kind"] not in WORKLOADS))
 
@@ -118,7 +117,9 @@ class Product:
         """Start the mock driver on one node, and wait until it has published its devices (and its metadata,
         unless ``flags`` say ``--no-affinity``)."""
         account = f"affinity-driver-{profile}"
-        kubeconfig = self.cluster.service_account_kubeconfig(DRIVER_NAMESPACE, account, node=node.name)
+        kubeconfig = self.cluster.service_account_kubeconfig(
+            DRIVER_NAMESPACES[profile], account, node=node.name
+        )
         argv = [
             *(sys.executable, "-m", "affinity_driver", "run", f"--profile={profile}"),
             *(f"--node-name={node.name}", f"--kubeconfig={kubeconfig}"),

@@ -44,12 +44,7 @@ SOURCES = (
 )
 APPLICATIONS = {"operator": archives.OPERATOR, "driver": archives.DRIVER}
 #: File to the folder of manifests that it holds.
-MANIFESTS = {
-    "install": "overlays/default",
-    "driver-namespace": "driver-namespace",
-    "driver-nic": "driver-nic",
-    "driver-fpga": "driver-fpga",
-}
+MANIFESTS = {"install": "overlays/default", "driver-nic": "driver-nic", "driver-fpga": "driver-fpga"}
 PLUGIN = "kubectl-sharing_affinity"
 LAUNCHER = f"""\
 #!/bin/sh

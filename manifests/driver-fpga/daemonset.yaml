@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: affinity-driver-fpga
-  namespace: sharing-affinity-drivers
+  namespace: sharing-affinity-drivers-fpga
   labels:
     app.kubernetes.io/name: affinity-driver-fpga
     app.kubernetes.io/part-of: sharing-affinity

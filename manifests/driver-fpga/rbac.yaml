@@ -4,7 +4,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: affinity-driver-fpga
-  namespace: sharing-affinity-drivers
+  namespace: sharing-affinity-drivers-fpga
   labels:
     app.kubernetes.io/part-of: sharing-affinity
 ---
@@ -60,6 +60,10 @@ roleRef:
   kind: ClusterRole
   name: affinity-driver-fpga
 subjects:
+  - kind: ServiceAccount
+    name: affinity-driver-fpga
+    namespace: sharing-affinity-drivers-fpga
+  # A driver in the NIC driver's namespace keeps working until it is deleted: see docs/upgrade.md.
   - kind: ServiceAccount
     name: affinity-driver-fpga
     namespace: sharing-affinity-drivers

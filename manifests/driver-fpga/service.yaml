@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: affinity-driver-fpga-metrics
-  namespace: sharing-affinity-drivers
+  namespace: sharing-affinity-drivers-fpga
   labels:
     app.kubernetes.io/name: sharing-affinity-metrics
     app.kubernetes.io/part-of: sharing-affinity

@@ -7,7 +7,7 @@ spec:
     resourceRules:
       - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}
   matchConditions:
-    - {name: not-privileged, expression: "request.namespace != 'sharing-affinity-drivers'"}
+    - {name: not-privileged, expression: "!request.namespace.startsWith('sharing-affinity-drivers')"}
   validations:
     - expression: >-
         ([object.spec.?securityContext.?runAsUser] + object.spec.containers.map(c, c.?securityContext.?runAsUser))

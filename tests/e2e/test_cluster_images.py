@@ -53,7 +53,6 @@ def test_driver_runs_as_the_daemonset_of_the_manifests(two_nodes: Cluster) -> No
     """Unchanged manifests, in-cluster credentials, kubelet's folders at their usual paths. Replacing the pods
     keeps the slices."""
     two_nodes.load(archives.application_archive(archives.DRIVER))
-    two_nodes.apply(MANIFESTS / "driver-namespace/namespace.yaml")
     kustomization = str(archives.ROOT / "manifests" / "driver-nic")
     two_nodes.kubectl("apply", "--server-side", "--kustomize", kustomization)
     try:

@@ -122,7 +122,6 @@ def driver_first(cluster: Cluster, pods: Pods) -> None:
     pods.undisturbed("keep-a2", "keep-b")
     # Other tests of the session may have installed it.
     uninstall(cluster, "driver-fpga")
-    uninstall(cluster, "driver-namespace")
     assert left(cluster) == []
 
 
@@ -135,7 +134,8 @@ def left(cluster: Cluster) -> list[str]:
     """Objects of the product that are still there."""
     kinds = (
         "namespaces,clusterroles,clusterrolebindings,validatingadmissionpolicies,deviceclasses,"
-        "validatingadmissionpolicybindings,validatingwebhookconfigurations,customresourcedefinitions"
+        "validatingadmissionpolicybindings,validatingwebhookconfigurations,customresourcedefinitions,"
+        "mutatingadmissionpolicies,mutatingadmissionpolicybindings"
     )
     label = "app.kubernetes.io/part-of=sharing-affinity"
     return cluster.kubectl("get", kinds, "--selector", label, "--output", "name").split()

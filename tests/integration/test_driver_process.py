@@ -24,7 +24,7 @@ from affinity_driver.kubeletplugin.sockets import LiveInstance, live_instances
 from affinity_driver.probes import call_driver
 from e2e import local
 from e2e.cluster import Cluster, wait_for
-from e2e.product import DRIVER_NAMESPACE, Product
+from e2e.product import DRIVER_NAMESPACE, DRIVER_NAMESPACES, Product
 
 pytestmark = pytest.mark.integration
 FPGA = "fpga.sharingaffinity.dev"
@@ -44,7 +44,9 @@ def process(
     cluster: Cluster, root: Path, node: str, profile: str, *flags: str, **variables: str
 ) -> Iterator[subprocess.Popen[bytes]]:
     """The command as a process; killed at the end if it still runs. Its log is ``root/log``."""
-    kubeconfig = cluster.service_account_kubeconfig(DRIVER_NAMESPACE, f"affinity-driver-{profile}", node)
+    kubeconfig = cluster.service_account_kubeconfig(
+        DRIVER_NAMESPACES[profile], f"affinity-driver-{profile}", node
+    )
     argv = [
         *(
             sys.executable,

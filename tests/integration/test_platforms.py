@@ -16,7 +16,7 @@ from harness.shell import shell
 from e2e import controlplane, local
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
-from e2e.product import DRIVER_NAMESPACE, MANIFESTS, NAMESPACE, ROOT
+from e2e.product import DRIVER_NAMESPACES, MANIFESTS, NAMESPACE, ROOT
 
 DATA = ROOT / "tests/data"
 REGISTRY = "registry.example.com/team"
@@ -76,16 +76,6 @@ def test_the_pods_of_operator_and_webhook_are_created(installed: Cluster) -> Non
     assert set(images(installed, NAMESPACE)) == {f"{REGISTRY}/operator"}
 
 
-def test_both_drivers_get_pods_and_removing_one_keeps_the_other(installed: Cluster) -> None:
-    wait_for("two pods", lambda: images(installed, DRIVER_NAMESPACE) == [f"{REGISTRY}/driver"] * 2)
-
-    installed.kubectl("delete", "--wait=false", "-k", str(MANIFESTS / "driver-nic"))
-
-    assert installed.request("GET", f"/api/v1/namespaces/{DRIVER_NAMESPACE}")["status"]["phase"] == "Active"
-    left = installed.kubectl("get", "daemonsets,resourcequotas", "-n", DRIVER_NAMESPACE, "-o", "name")
-    assert left.split() == ["daemonset.apps/affinity-driver-fpga", "resourcequota/affinity-drivers"]
-
-
 def test_the_operator_starts_with_a_claim_quota_of_0(installed: Cluster) -> None:
     quotas.forbid_claims(installed, NAMESPACE)
     with running(installed.service_account_kubeconfig(NAMESPACE, ACCOUNT)) as operator:
@@ -126,3 +116,14 @@ def test_preflight_tries_the_pods(
     (finding,) = (one for one in json.loads(done.stdout)["findings"] if one["check"] == "pods")
     assert (finding["verdict"], done.returncode) == (verdict, int(verdict == "wrong"))
     assert found in finding["found"]
+
+
+def test_both_drivers_get_pods_and_removing_one_keeps_the_other(installed: Cluster) -> None:
+    nic, fpga = DRIVER_NAMESPACES.values()
+    wait_for("two pods", lambda: images(installed, nic) == images(installed, fpga) == [f"{REGISTRY}/driver"])
+
+    installed.kubectl("delete", "--wait=false", "-k", str(MANIFESTS / "driver-nic"))
+
+    assert installed.request("GET", f"/api/v1/namespaces/{fpga}")["status"]["phase"] == "Active"
+    left = installed.kubectl("get", "daemonsets,resourcequotas", "-n", fpga, "-o", "name")
+    assert left.split() == ["daemonset.apps/affinity-driver-fpga", "resourcequota/affinity-drivers"]

@@ -1,0 +1,14 @@
+# GKE admits pods of a system priority class only in a namespace that has a quota for the class. This one sets no limit.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: affinity-drivers
+  namespace: sharing-affinity-drivers-fpga
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  scopeSelector:
+    matchExpressions:
+      - scopeName: PriorityClass
+        operator: In
+        values: [system-node-critical]
