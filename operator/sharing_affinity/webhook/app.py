@@ -48,9 +48,9 @@ class Settings:
     context: str | None = None
     namespace: str = "sharing-affinity-system"
     #: ``host:port`` of the admission server.
-    listen: str = "0.0.0.0:9443"
+    listen: str = ":9443"
     #: ``host:port`` of /healthz, /readyz and /metrics. Empty: no probes.
-    http: str = "0.0.0.0:8080"
+    http: str = ":8080"
     service: str = "sharing-affinity-webhook"
     secret: str = "sharing-affinity-webhook"
     configuration: str = "sharing-affinity"
