@@ -87,7 +87,7 @@ def _pools(driver: str, pools: Sequence[PoolLocks], objects: Sequence[Json]) -> 
         for device in pool.devices if pool.status else ():
             if device.state is DeviceState.UNRECONSTRUCTABLE:
                 found = f"{driver}/{pool.pool}/{device.device}: {device.reason} ({_holders.describe(device)})"
-                remedy = "delete the pods of the claims that are named first, or undo a change of extractors"
+                remedy = "undo a recent change of extractors; else delete the pods of the claims named first"
                 yield Finding("devices", WRONG, found, remedy)
     for (reason, message), affected in problems.items():
         yield Finding("slices", WRONG, f"driver {driver}, pool {some(affected)}: {message}", _look_up(reason))

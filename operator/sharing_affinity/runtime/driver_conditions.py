@@ -72,7 +72,7 @@ def _fenced(status: DriverStatus, rules_served: bool) -> tuple[str, str]:
 
 def _consistent(status: DriverStatus) -> tuple[str, str]:
     if not status.mixed:
-        return DriverReason.EQUAL_KEYS, "no device has holders with different keys"
+        return DriverReason.EQUAL_KEYS, "no device is known to have holders with different keys"
     return NoticeReason.MIXED_KEYS, (
         f"claims with different keys share {some(status.mixed)}; `sharing-affinity locks` names the odd "
         "claims first: delete their pods"
