@@ -75,8 +75,8 @@ class Fences:
 
     async def _fence(self, name: str) -> bool:
         # The rule first: one that `--cascade=orphan` has just set free must not get its deleted owner back.
-        rule = await self._get(self.rules.item("", names.fence_rule(name)))
-        driver = await self._get(DRIVERS.item("", name))
+        rule = await snapshot.get(self._client, self.rules.item("", names.fence_rule(name)))
+        driver = await snapshot.get(self._client, DRIVERS.item("", name))
         if driver is None or "deletionTimestamp" in driver["metadata"]:
             return True
         status, stored = await self._status(name), driver["metadata"]
@@ -135,15 +135,6 @@ class Fences:
         }
         status = {"conditions": [condition]}
         await apply_status(self._client, DRIVERS, metadata["name"], status, metadata["uid"], FIELD_MANAGER)
-
-    async def _get(self, path: str) -> dict[str, Any] | None:
-        try:
-            found: dict[str, Any] = await self._client.request("GET", path)
-        except ApiError as error:
-            if error.status != 404:
-                raise
-            return None
-        return found
 
     async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> None:
         if self._leading():

@@ -6,8 +6,9 @@ from typing import Final
 
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import Options
-from sharing_affinity.runtime import leader_report
+from sharing_affinity.runtime import leader_report, snapshot
 from sharing_affinity.runtime.client import ApiError, Client
+from sharing_affinity.runtime.kinds import LEASES
 from sharing_affinity.runtime.leader_report import Leader
 
 _NAME: Final = "sharing-affinity-operator"
@@ -30,7 +31,7 @@ async def find(client: Client, lease: str | None, *, quick: bool = False) -> Lea
 async def options(client: Client) -> Options:
     """Get the settings of the last leader without waiting, or the defaults."""
     try:
-        raw = await leader_report.read(client, *await _locate(client, None))
+        raw = await snapshot.get(client, LEASES.item(*await _locate(client, None)))
     except ApiError as error:
         if error.status != 403:
             raise
@@ -52,10 +53,5 @@ async def _locate(client: Client, lease: str | None) -> tuple[str, str]:
     if lease:
         namespace, _, name = lease.partition("/")
         return namespace, name
-    try:
-        subjects = (await client.request("GET", _BINDING)).get("subjects") or ()
-    except ApiError as error:
-        if error.status != 404:
-            raise
-        subjects = ()
+    subjects = (await snapshot.get(client, _BINDING) or {}).get("subjects") or ()
     return next((s["namespace"] for s in subjects if s["kind"] == "ServiceAccount"), _NAMESPACE), _NAME

@@ -30,7 +30,7 @@ async def admission(client: Client, workloads: Sequence[Workload]) -> AsyncItera
     """Check that the API server admits a pod of each workload."""
     for workload in workloads:
         # A dry run needs a namespace that exists. The rules of the whole cluster hold in any namespace.
-        exists = await _get(client, f"/api/v1/namespaces/{workload.namespace}")
+        exists = await snapshot.get(client, f"/api/v1/namespaces/{workload.namespace}")
         namespace = workload.namespace if exists else "default"
         refusal = await _refusal(client, workload, namespace)
         found = f"namespace {namespace} {'refuses' if refusal else 'admits'} pods of {workload.name}"
@@ -50,7 +50,9 @@ async def _refusal(client: Client, workload: Workload, namespace: str) -> str:
     """Return why the pod is refused, leaving out what the install itself provides."""
     spec = dict(workload.raw["spec"])
     account = spec.get("serviceAccountName")
-    if account and not await _get(client, f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}"):
+    if account and not await snapshot.get(
+        client, f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}"
+    ):
         del spec["serviceAccountName"]
     refusal = await _dry_run(client, namespace, {**workload.raw, "spec": spec})
     if _CLASS_NEEDS_QUOTA in refusal and workload.brings_quota:
@@ -79,7 +81,7 @@ async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator
     needs: dict[str, Counter[str]] = {}
     for one in workloads:
         path = f"/apis/apps/v1/namespaces/{one.namespace}/deployments/{one.name}"
-        if one.replicas and not await _get(client, path):
+        if one.replicas and not await snapshot.get(client, path):
             charged = {resource: amount * one.replicas for resource, amount in one.charge.items()}
             needs.setdefault(one.namespace, Counter()).update(charged)
     for namespace, needed in needs.items():
@@ -107,19 +109,9 @@ async def nodes(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[
 
 async def network(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
     """Report NetworkPolicies that block the API server. They apply to the port behind its Service."""
-    for port in (await _get(client, _API_SERVERS)).get("ports") or ():
+    for port in (await snapshot.get(client, _API_SERVERS) or {}).get("ports") or ():
         for workload in workloads:
             if workload.egress and port["port"] not in workload.egress:
                 found = f"NetworkPolicy {workload.name} blocks port {port['port']} of the API server"
                 remedy = f"add the port to networkPolicy.apiServerPorts, {_AGAIN}"
                 yield Finding("network", WRONG, found, remedy)
-
-
-async def _get(client: Client, path: str) -> dict[str, Any]:
-    """Read an object. The result is empty if there is none."""
-    try:
-        return dict(await client.request("GET", path))
-    except ApiError as error:
-        if error.status != 404:
-            raise
-        return {}

@@ -18,8 +18,8 @@ from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.keys import cut
 from sharing_affinity.api.reader import Reader, parse_time
 from sharing_affinity.engine import Options
-from sharing_affinity.runtime import lease
-from sharing_affinity.runtime.client import ApiError, Client
+from sharing_affinity.runtime import lease, snapshot
+from sharing_affinity.runtime.client import Client
 from sharing_affinity.runtime.kinds import LEASES
 
 ANNOTATION: Final = f"{names.GROUP}/leader"
@@ -77,24 +77,13 @@ def decode(raw: Mapping[str, Any]) -> Leader:
         return Leader(holder)
 
 
-async def read(client: Client, namespace: str, name: str) -> dict[str, Any] | None:
-    """Get a Lease, or ``None`` if it does not exist. Raises `ApiError`, `NoAnswerError`."""
-    try:
-        raw: dict[str, Any] = await client.request("GET", LEASES.item(namespace, name))
-    except ApiError as error:
-        if error.status != 404:
-            raise
-        return None
-    return raw
-
-
 async def find(client: Client, namespace: str, name: str, *, quick: bool) -> Leader:
     """Wait until the Lease is renewed or has expired, because a killed leader stays its holder.
 
     With ``quick``, a renewal of a moment ago is enough. Raises `ApiError`, `NoAnswerError`.
     """
     first: lease.Seen | None = None
-    while (raw := await read(client, namespace, name)) is not None:
+    while (raw := await snapshot.get(client, LEASES.item(namespace, name))) is not None:
         leader, seen = decode(raw), lease.observe(first, raw, time.monotonic())
         first, age = first or seen, _age(raw, client.server_time)
         if not seen.holder or max(age or 0.0, time.monotonic() - seen.since) > seen.duration:

@@ -21,7 +21,7 @@ from typing import Any
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.record import decode, matches
 from sharing_affinity.engine import Release
-from sharing_affinity.runtime import leader_report, lease, policy_parameter, snapshot
+from sharing_affinity.runtime import lease, policy_parameter, snapshot
 from sharing_affinity.runtime.client import MERGE_PATCH, ApiError, Client
 from sharing_affinity.runtime.kinds import (
     CLAIMS,
@@ -94,7 +94,7 @@ async def _ensure_expired(client: Client, namespace: str) -> None:
 
 
 async def _lease(client: Client, namespace: str, before: lease.Seen | None) -> lease.Seen | None:
-    raw = await leader_report.read(client, namespace, LEASE)
+    raw = await snapshot.get(client, LEASES.item(namespace, LEASE))
     return None if raw is None else lease.observe(before, raw, time.monotonic())
 
 

@@ -42,6 +42,17 @@ async def _serves(client: Client, kind: Kind) -> bool:
     return any(resource["name"] == kind.plural for resource in answer["resources"])
 
 
+async def get(client: Client, path: str) -> dict[str, Any] | None:
+    """Read one object, or ``None`` if it does not exist. Raises `ApiError`, `NoAnswerError`."""
+    try:
+        found: dict[str, Any] = await client.request("GET", path)
+    except ApiError as error:
+        if error.status != 404:
+            raise
+        return None
+    return found
+
+
 async def read(client: Client, kinds: Iterable[Kind]) -> list[dict[str, Any]]:
     """List all objects of these kinds, with ``kind`` and ``apiVersion``. Raises `ApiError`,
     `NoAnswerError`."""
