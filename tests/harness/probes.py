@@ -49,11 +49,6 @@ def no_ipv6() -> str | None:
     return None
 
 
-def no_helm() -> str | None:
-    """Helm is built from its Go module, like the clusters' programs, but only when asked for."""
-    return _not_built(versions.HELM)
-
-
 def no_release() -> str | None:
     """A release needs helm, a program that pushes images, and Debian's packages for two architectures."""
     missing = _not_built(versions.HELM) or _not_built(versions.RELEASE)
@@ -61,7 +56,7 @@ def no_release() -> str | None:
 
 
 def no_prometheus() -> str | None:
-    """Prometheus and its promtool, likewise."""
+    """Prometheus and its promtool are built from their Go module, but only when asked for."""
     return _not_built(versions.PROMETHEUS)
 
 

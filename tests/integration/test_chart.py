@@ -17,6 +17,7 @@ from harness.rendered import Key, by_key
 from e2e import build, versions
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
+from e2e.helm import program
 from tools import chart
 
 ROOT = chart.ROOT
@@ -32,7 +33,7 @@ def kubectl() -> str:
 
 @pytest.fixture(scope="module")
 def helm() -> str:
-    return str(build.output_dir(versions.HELM) / "helm")
+    return str(program())
 
 
 @pytest.fixture
