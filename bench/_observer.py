@@ -20,7 +20,7 @@ from collections.abc import Callable
 from contextlib import aclosing
 from typing import Any
 
-from sharing_affinity.runtime.client import Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client, Login, NoAnswerError
 
 PARENT = os.getppid()
 

@@ -31,9 +31,9 @@ from harness.operator import ACCOUNT, SUBNET, SYSTEM, Process, Site, eventually
 
 from e2e import local, paths, processes
 from e2e.cluster import Cluster
-from sharing_affinity.runtime.client import ApiError, Client, Login
-from sharing_affinity.runtime.kinds import CLAIMS
-from sharing_affinity.runtime.snapshot import pages
+from sharing_affinity.runtime.kube.client import ApiError, Client, Login
+from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.snapshot import pages
 
 ROOT = Path(__file__).parent.parent
 SUBNETS = 40

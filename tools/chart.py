@@ -31,7 +31,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parent.parent
 CHART = Path("charts/sharing-affinity")
-PREFLIGHT = Path("operator/sharing_affinity/cli/_default_install.yaml")
+PREFLIGHT = Path("operator/sharing_affinity/checks/preflight/default_install.yaml")
 NAMESPACE = "sharing-affinity-system"
 #: Folder to the value that switches it off, if any.
 COMPONENTS = {

@@ -20,7 +20,7 @@ from prometheus_client.metrics import MetricWrapperBase
 from affinity_driver import cli as driver_cli
 from affinity_driver.metrics import Metrics as DriverMetrics
 from sharing_affinity.cli import make_parser
-from sharing_affinity.runtime.metrics import Metrics
+from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.webhook.metrics import Metrics as WebhookMetrics
 
 ROOT = Path(__file__).resolve().parent.parent

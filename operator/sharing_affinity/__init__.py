@@ -1,3 +1,9 @@
 """Sharing affinity (KEP-5981) for stock Kubernetes."""
 
+import sys
+
+from sharing_affinity.deprecated.modules import MovedModules
+
 __version__ = "0.1.0.dev0"
+
+sys.meta_path.append(MovedModules())

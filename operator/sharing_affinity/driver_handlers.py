@@ -24,12 +24,12 @@ from sharing_affinity.api import BadObject, Claim, fence_of, names, parse_claim
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.engine import DriverStatus, Engine
-from sharing_affinity.engine.side_effects import SideEffects, reached, side_effects
-from sharing_affinity.runtime import snapshot
-from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError
-from sharing_affinity.runtime.kinds import DRIVERS, TEMPLATES, Kind
-from sharing_affinity.runtime.pacing import backoff
-from sharing_affinity.runtime.views import apply_status, make_condition
+from sharing_affinity.engine.reports.side_effects import SideEffects, reached, side_effects
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES, Kind
+from sharing_affinity.runtime.process.pacing import backoff
+from sharing_affinity.runtime.reporting.views import apply_status, make_condition
 
 Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
 

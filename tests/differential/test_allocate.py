@@ -21,12 +21,12 @@ from sharing_affinity.allocator import NodeError, Search, Selectors
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import parse_claim, quantity
 from sharing_affinity.engine import Applied, Options
-from sharing_affinity.engine.candidates import affinity_problem
-from sharing_affinity.engine.cluster_state import ClusterState
-from sharing_affinity.engine.device_index import NotReady
-from sharing_affinity.engine.extraction_queue import ExtractionQueue
-from sharing_affinity.engine.placement import MAX_STEPS, Placer
-from sharing_affinity.engine.pod_claims import PodClaims
+from sharing_affinity.engine.placement.candidates import affinity_problem
+from sharing_affinity.engine.placement.placer import MAX_STEPS, Placer
+from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
 
 pytestmark = pytest.mark.differential
 JSON = dict[str, Any]

@@ -9,7 +9,7 @@ from typing import Any
 
 from sharing_affinity.engine import Engine, Options
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.metrics import Metrics
+from sharing_affinity.runtime.reporting.metrics import Metrics
 
 
 @dataclass

@@ -19,7 +19,7 @@ from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
 from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, Product
-from sharing_affinity.cli import _doctor as doctor
+from sharing_affinity.checks.doctor import cluster as doctor
 from sharing_affinity.cli import main
 
 pytestmark = pytest.mark.integration

@@ -10,9 +10,9 @@ import uuid
 import pytest
 
 from e2e.cluster import PATIENCE, Cluster
-from sharing_affinity.runtime.client import Client, Login
-from sharing_affinity.runtime.events import About, Recorder
-from sharing_affinity.runtime.pacing import Pacer
+from sharing_affinity.runtime.kube.client import Client, Login
+from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.reporting.events import About, Recorder
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from harness.operator import FINALIZER, MERGE, QUICK_LEASE, RECORD, Process, Sit
 
 from e2e.cluster import Cluster
 from sharing_affinity.engine import Applied, Engine, Options, Placed
-from sharing_affinity.runtime.conditions import find
+from sharing_affinity.runtime.reporting.conditions import find
 
 pytestmark = [pytest.mark.integration, pytest.mark.faults]
 

@@ -26,14 +26,16 @@ from e2e.cluster import Cluster
 from e2e.errors import ApiError as ClusterApiError
 from sharing_affinity.api.record import Record, RecordedResult, decode
 from sharing_affinity.engine import ClaimWrite, Release
-from sharing_affinity.runtime import preflight, wire
-from sharing_affinity.runtime.claims_client import ClaimsClient
-from sharing_affinity.runtime.client import Client, Login, NoAnswerError
-from sharing_affinity.runtime.kinds import CLAIMS, Kind
-from sharing_affinity.runtime.lease import Elector, Timing
-from sharing_affinity.runtime.pacing import Pacer
-from sharing_affinity.runtime.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
-from sharing_affinity.runtime.writer import Outcome, Writer
+from sharing_affinity.runtime import preflight
+from sharing_affinity.runtime.kube import wire
+from sharing_affinity.runtime.kube.client import Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import CLAIMS, Kind
+from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
+from sharing_affinity.runtime.leader.lease import Elector, Timing
+from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.writes.claims_client import ClaimsClient
+from sharing_affinity.runtime.writes.writer import Writer
 
 pytestmark = [pytest.mark.integration, pytest.mark.faults]
 

@@ -10,7 +10,7 @@ from harness.operator import MERGE, Process, Site, eventually
 
 from sharing_affinity.api.names import DECISION_ANNOTATION
 from sharing_affinity.api.reasons import Reason
-from sharing_affinity.runtime.conditions import FIELD_MANAGER
+from sharing_affinity.runtime.reporting.conditions import FIELD_MANAGER
 
 pytestmark = pytest.mark.integration
 

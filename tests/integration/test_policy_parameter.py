@@ -15,9 +15,9 @@ from harness.operator import MERGE, SYSTEM, Process, Site, eventually
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.runtime import policy_parameter
-from sharing_affinity.runtime.client import Client, Login
-from sharing_affinity.runtime.policy_parameter import NAME, PolicyParameter
+from sharing_affinity.runtime.kube.client import Client, Login
+from sharing_affinity.runtime.writes import policy_parameter
+from sharing_affinity.runtime.writes.policy_parameter import NAME, PolicyParameter
 
 CONFIG_MAP = f"/api/v1/namespaces/{SYSTEM}/configmaps/{NAME}"
 FLAGS = ("--fence-settle", "0.2")

@@ -14,7 +14,8 @@ from harness import quotas
 
 from e2e.cluster import Cluster, wait_for
 from e2e.product import MANIFESTS
-from sharing_affinity.cli import _preflight, main
+from sharing_affinity.checks.preflight.cluster import INSTALLED
+from sharing_affinity.cli import main
 
 Json = dict[str, Any]
 FENCE = {"key": "sharingaffinity.dev/managed", "operator": "Exists"}
@@ -66,7 +67,7 @@ def test_permissions_are_those_of_the_manifests(control_plane: Cluster) -> None:
     # /api/VERSION/PLURAL/NAME and /apis/GROUP/VERSION/PLURAL/NAME; those in a namespace are longer.
     core = {("", path[1], path[2]) for path in paths if len(path) == 4}
     grouped = {tuple(path[1:4]) for path in paths if len(path) == 5}
-    assert core | grouped == set(_preflight.INSTALLED)
+    assert core | grouped == set(INSTALLED)
 
 
 def wrong(cluster: Cluster, check: str, *flags: str) -> list[str]:

@@ -19,7 +19,7 @@ from e2e.local import free_ports
 from e2e.product import MANIFESTS
 from sharing_affinity.cli import make_parser
 from sharing_affinity.listening import listen
-from sharing_affinity.runtime.probes import Probes
+from sharing_affinity.runtime.process.probes import Probes
 from sharing_affinity.webhook.server import Server
 
 

@@ -23,11 +23,11 @@ from harness.login.endpoints import Endpoints
 from affinity_driver import kube
 from e2e.api import ApiClient
 from sharing_affinity import kubeconfig
-from sharing_affinity.cli import CommandError
+from sharing_affinity.command_errors import CommandError
 from sharing_affinity.kopf_app import Sessions
 from sharing_affinity.kubeconfig import addresses, blocking
-from sharing_affinity.runtime.client import ApiError, Client, Login, NoAnswerError
-from sharing_affinity.runtime.command_client import CommandClient
+from sharing_affinity.runtime.kube.client import ApiError, Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.command_client import CommandClient
 
 
 @pytest.fixture
@@ -69,7 +69,8 @@ def tokens(endpoints: Endpoints) -> list[str]:
 
 def test_only_a_login_imports_the_official_package() -> None:
     program = (
-        "import sys, affinity_driver.cli, e2e.api, sharing_affinity.runtime.snapshot; print(*sys.modules)"
+        "import sys, affinity_driver.cli, e2e.api, sharing_affinity.runtime.kube.snapshot; "
+        "print(*sys.modules)"
     )
     modules = subprocess.check_output(
         [sys.executable, "-c", program], text=True, cwd=Path(__file__).parents[2]

@@ -52,3 +52,5 @@ limit for all evaluations of one request: every extractor on every config in sco
 MAX_RESULTS_PER_CLAIM: Final = 32
 """Maximum number of devices of a claim (``AllocationResultsMaxSize`` upstream)."""
 DEFAULT_SCHEDULER: Final = "default-scheduler"
+VIEW_ROLE: Final = "sharing-affinity-view"
+"""The ClusterRole that may read all that the commands look at."""

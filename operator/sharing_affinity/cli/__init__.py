@@ -23,8 +23,12 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NoReturn, Protocol, cast
 
 from sharing_affinity import __version__
-
-GOOD, FINDINGS, BAD_INPUT, NO_ACCESS = 0, 1, 2, 3
+from sharing_affinity.command_errors import BAD_INPUT as BAD_INPUT
+from sharing_affinity.command_errors import FINDINGS as FINDINGS
+from sharing_affinity.command_errors import GOOD as GOOD
+from sharing_affinity.command_errors import NO_ACCESS as NO_ACCESS
+from sharing_affinity.command_errors import CommandError as CommandError
+from sharing_affinity.command_errors import suggestion as suggestion
 
 _EPILOG = """\
 examples:
@@ -40,17 +44,6 @@ class Subcommand(Protocol):
     def add_parser(self, subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None: ...
 
     def run(self, args: argparse.Namespace) -> int: ...
-
-
-class CommandError(Exception):
-    """Ends a subcommand with a message on stderr and an exit code, because of a mistake of the caller."""
-
-    located = False
-    """Whether the message begins with file and line, so that the name of the command is left out."""
-
-    def __init__(self, message: str, code: int = BAD_INPUT) -> None:
-        super().__init__(message)
-        self.code = code
 
 
 class _Formatter(argparse.HelpFormatter):
@@ -82,14 +75,6 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         self.exit(BAD_INPUT, f"{self.prog}: {message}\nFor help run '{self.prog} --help'.\n")
-
-
-def suggestion(word: str, known: Sequence[str]) -> str:
-    """``; did you mean "x"?``, or nothing."""
-    from difflib import get_close_matches
-
-    close = get_close_matches(word, known, 1)
-    return f'; did you mean "{close[0]}"?' if close else ""
 
 
 class _Version(argparse.Action):

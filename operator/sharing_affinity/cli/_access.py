@@ -8,16 +8,16 @@ import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from sharing_affinity.cli import NO_ACCESS, CommandError
+from sharing_affinity.api.names import VIEW_ROLE
+from sharing_affinity.command_errors import NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.client import Client
-    from sharing_affinity.runtime.kinds import Kind
-    from sharing_affinity.runtime.snapshot import Sight
+    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.runtime.kube.kinds import Kind
+    from sharing_affinity.runtime.kube.snapshot import Sight
 
 T = TypeVar("T")
 
-VIEW: Final = "sharing-affinity-view"
 _MEANS: Final = {
     "ResourceClaim": "devices may be locked or used by claims that are not counted here",
     "Pod": "nodes may be fuller than counted here, and pods there may repel this one",
@@ -34,9 +34,15 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
 
     Raises `CommandError` if there is no access to it.
     """
-    from sharing_affinity.runtime import logs
-    from sharing_affinity.runtime.client import AccessError, ApiError, Login, NoAnswerError, RestoredError
-    from sharing_affinity.runtime.command_client import CommandClient
+    from sharing_affinity.runtime.kube.client import (
+        AccessError,
+        ApiError,
+        Login,
+        NoAnswerError,
+        RestoredError,
+    )
+    from sharing_affinity.runtime.kube.command_client import CommandClient
+    from sharing_affinity.runtime.process import logs
 
     async def run() -> T:
         async with CommandClient(Login(args.kubeconfig, args.context)) as client:
@@ -58,7 +64,7 @@ def require(sight: Sight, kinds: Iterable[Kind]) -> None:
         named = ", ".join(
             f"{kind.plural}.{kind.group_version.rpartition('/')[0]}".rstrip(".") for kind in missing
         )
-        raise CommandError(f"cannot list {named}: permission denied; bind ClusterRole {VIEW}", NO_ACCESS)
+        raise CommandError(f"cannot list {named}: permission denied; bind ClusterRole {VIEW_ROLE}", NO_ACCESS)
 
 
 def as_json(sight: Sight) -> list[dict[str, Any]]:

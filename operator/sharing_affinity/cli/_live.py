@@ -8,11 +8,12 @@ from dataclasses import replace
 from typing import Any
 
 from sharing_affinity.api import parse_pod
-from sharing_affinity.cli import _access, _leader, _offline, simulate
-from sharing_affinity.cli._offline import Simulation
+from sharing_affinity.cli import _access, simulate
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.runtime import kinds, snapshot
-from sharing_affinity.runtime.client import Client
+from sharing_affinity.inspection import leadership, offline
+from sharing_affinity.inspection.offline import Simulation
+from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.runtime.kube.client import Client
 
 
 async def load(
@@ -22,7 +23,7 @@ async def load(
     list."""
     namespace = namespace or await client.login.namespace()
     # The leader first: to find out that it was killed takes seconds, and the objects have to be fresh.
-    leader = await _leader.find(client, args.lease, quick=True)
+    leader = await leadership.find(client, args.lease, quick=True)
     sight = await snapshot.look(client, kinds.FEEDS, namespace)
     _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
     if leader is None and args.lease != "":
@@ -32,9 +33,9 @@ async def load(
     learnt = leader.options if leader else None
     if leader and learnt and not leader.leads:
         learnt = replace(learnt, fence_settle=0.0)  # nobody waits for a taint
-    nodes = _offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
+    nodes = offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
     simulation = of_objects([*sight.objects, *nodes], simulate.options_of(args, learnt), client.server_time)
-    simulation.outage = _leader.outage(leader)
+    simulation.outage = leadership.outage(leader)
     return namespace, simulation, _access.as_json(sight)
 
 

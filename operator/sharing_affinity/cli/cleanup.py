@@ -7,10 +7,10 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.cli import FINDINGS, GOOD, CommandError
+from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.client import Client
+    from sharing_affinity.runtime.kube.client import Client
     from sharing_affinity.runtime.leftovers import Leftover
 
 
@@ -64,7 +64,7 @@ async def _run(client: Client, args: argparse.Namespace) -> int:
 def _show(
     args: argparse.Namespace, found: Sequence[Leftover], problems: Sequence[str], fenced: Mapping[str, int]
 ) -> None:
-    from sharing_affinity.cli import _output
+    from sharing_affinity.cli._printing import formats
 
     listed = [
         {
@@ -79,7 +79,7 @@ def _show(
     ]
     if args.output != "table":
         content: Any = {"leftovers": listed, "fencedDevices": fenced}
-        sys.stdout.write(_output.as_text(content, args.output))
+        sys.stdout.write(formats.as_text(content, args.output))
         return
     rows = [
         (
@@ -90,7 +90,7 @@ def _show(
         for one, entry in zip(found, listed, strict=True)
     ]
     if rows:
-        _output.table("", ("KIND", "NAME", "ACTION"), rows)
+        formats.table("", ("KIND", "NAME", "ACTION"), rows)
     else:
         print("nothing found")
     for driver, count in sorted(fenced.items()):

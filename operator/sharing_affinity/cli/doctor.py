@@ -44,11 +44,14 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 no problems, 1 problems, 3 no access to the cluster."""
-    from sharing_affinity.cli import CommandError, _access, _doctor, _verdicts
+    from sharing_affinity.checks.doctor import cluster
+    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._printing import check_results
+    from sharing_affinity.command_errors import CommandError
 
     if args.service_account and not args.driver:
         raise CommandError("--service-account needs --driver")
     findings = _access.ask(
-        args, lambda client: _doctor.check(client, args.driver, args.service_account, args.lease)
+        args, lambda client: cluster.check(client, args.driver, args.service_account, args.lease)
     )
-    return _verdicts.show(findings, args.output)
+    return check_results.show(findings, args.output)

@@ -12,12 +12,12 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import IO, TYPE_CHECKING, Any
 
-from sharing_affinity.cli import BAD_INPUT, FINDINGS, GOOD, CommandError
+from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
     from kubernetes_cel import Environment
     from sharing_affinity.api import MetadataSlice
-    from sharing_affinity.cli._files import Document
+    from sharing_affinity.manifests.documents import Document
 
 _EPILOG = """\
 examples:
@@ -73,7 +73,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     from kubernetes_cel import from_json
     from sharing_affinity import extraction
-    from sharing_affinity.cli._files import read_parameters
+    from sharing_affinity.manifests.documents import read_parameters
 
     environment = extraction.environment()
     if args.stdin:
@@ -104,10 +104,11 @@ def run(args: argparse.Namespace) -> int:
 def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args: argparse.Namespace) -> int:
     """Print a row for each request of the claims and templates among the documents."""
     from sharing_affinity.api.keys import key_map, render
-    from sharing_affinity.cli import _keys, _output
-    from sharing_affinity.cli._requests import requests
+    from sharing_affinity.cli._printing import claim_keys, formats
+    from sharing_affinity.inspection import missing_keys
+    from sharing_affinity.manifests.request_keys import requests
 
-    found = [_keys.as_json(request) for _, request in requests(documents, slices, args.expression)]
+    found = [missing_keys.as_json(request) for _, request in requests(documents, slices, args.expression)]
     if not found:
         raise CommandError(f"{args.object}: no ResourceClaim or ResourceClaimTemplate with requests in it")
     if args.output == "json":
@@ -118,10 +119,10 @@ def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args
             (r["claim"], r["request"], r["driver"], "-" if r["keys"] is None else render(key_map(r["keys"])))
             for r in found
         ]
-        _output.table("", ("CLAIM", "REQUEST", "DRIVER", "KEYS"), rows)
+        formats.table("", ("CLAIM", "REQUEST", "DRIVER", "KEYS"), rows)
         for request in found:
             if request["keys"] is None:
-                _keys.show(request)
+                claim_keys.show(request)
     return FINDINGS if any(request["keys"] is None for request in found) else GOOD
 
 
@@ -152,8 +153,8 @@ def evaluate(
 
 
 def _slices(file: str) -> list[MetadataSlice]:
-    from sharing_affinity.cli._files import located, read
-    from sharing_affinity.cli._requests import EXTRACTOR_KINDS, parse_extractors
+    from sharing_affinity.manifests.documents import located, read
+    from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, parse_extractors
 
     documents = [document for document in read([file]) if document.raw["kind"] in EXTRACTOR_KINDS]
     if not documents:

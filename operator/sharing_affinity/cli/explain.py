@@ -11,13 +11,13 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.cli import FINDINGS, GOOD, CommandError, suggestion
+from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
     from sharing_affinity.api import Pod
     from sharing_affinity.api.findings import Finding
-    from sharing_affinity.cli._offline import Simulation
-    from sharing_affinity.runtime.client import Client
+    from sharing_affinity.inspection.offline import Simulation
+    from sharing_affinity.runtime.kube.client import Client
 
 KINDS = ("pod", "pods", "po")
 _WORKLOADS = {
@@ -96,13 +96,15 @@ def _target(words: Sequence[str]) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: placed or placeable; 1: not; 2: no such pod, or bad files; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, _offline, _output, simulate
+    from sharing_affinity.cli import _access, simulate
+    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.inspection import offline
 
     namespace, _, name = _target(args.target).rpartition("/")
     namespace = namespace or args.namespace or ""
     unseen: list[dict[str, Any]] = []
     if args.filename:
-        simulation = _offline.load(args.filename, simulate.options_of(args))
+        simulation = offline.load(args.filename, simulate.options_of(args))
         namespace = namespace or "default"
     else:
         from sharing_affinity.cli import _live
@@ -121,7 +123,7 @@ def run(args: argparse.Namespace) -> int:
         ]  # fmt: skip
         content = {"pods": pods, "unseen": unseen}
     if args.output in ("json", "yaml"):
-        sys.stdout.write(_output.as_text(content, args.output))
+        sys.stdout.write(formats.as_text(content, args.output))
     elif name:
         _show(content, wide=args.output == "wide")
     elif pods:
@@ -129,7 +131,7 @@ def run(args: argparse.Namespace) -> int:
             (f"{p['namespace']}/{p['name']}", _reason(p) or "-", p["message"] or p["node"] or "")
             for p in pods
         ]
-        _output.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
+        formats.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
     else:
         where = "any namespace" if args.all_namespaces else f'namespace "{namespace}"'
         print(f"no pending pods with claims in {where}")
@@ -146,8 +148,8 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
     `docs/schemas/explain.schema.json` has the fields.
     """
     from sharing_affinity.api.findings import Cause
-    from sharing_affinity.cli import _holders, _keys, _offline
     from sharing_affinity.engine import Placed, Unplaced
+    from sharing_affinity.inspection import missing_keys, odd_holders, offline
 
     pod = simulation.every_pod.get(key)
     if pod is None:
@@ -173,7 +175,7 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
         misfit = None if pod.node_name else simulation.engine.misfit(key)
         if misfit is None:
             finding = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
-            if mixed := _holders.mixed_with(simulation.engine, key):
+            if mixed := odd_holders.mixed_with(simulation.engine, key):
                 content["finding"] = _finding(mixed)
             elif pod.phase == "Pending":
                 content["finding"] = _finding(_refusal(simulation, pod) or finding)
@@ -183,8 +185,8 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
             content.update(node=None, message=message, finding=_finding(misfit))
         return content
     # A claim of a bound pod gets another allocation only after a while.
-    after = simulation.now - _offline.EPOCH + (_REPAIRED if pod.node_name else 0.0)
-    decision = _offline.decide(simulation.engine, key, after)
+    after = simulation.now - offline.EPOCH + (_REPAIRED if pod.node_name else 0.0)
+    decision = offline.decide(simulation.engine, key, after)
     if isinstance(decision, Placed):
         content.update(node=decision.node, reason="Allocatable")
         if outage := simulation.outage:
@@ -196,7 +198,7 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
         ]
         return content
     if isinstance(decision, Unplaced):
-        decision = simulation.engine.explain(key, _offline.EPOCH + after)
+        decision = simulation.engine.explain(key, offline.EPOCH + after)
     assert not isinstance(decision, Placed)
     content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
     if decision.finding is not None:
@@ -206,7 +208,9 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
     elif simulation.outage:
         content["finding"] = _finding(simulation.outage)
     if isinstance(decision, Unplaced):
-        content["requests"] = [_keys.as_json(found) for found in _offline.claim_keys(simulation.engine, key)]
+        content["requests"] = [
+            missing_keys.as_json(found) for found in offline.claim_keys(simulation.engine, key)
+        ]
         content["rest"] = [{**_finding(reason), "nodes": count} for reason, count in decision.diagnosis.rest]
         content["nodes"] = [
             {
@@ -217,7 +221,7 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
                     for d in node.devices
                 ],
             }
-            for node in (_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
+            for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
     return content
 
@@ -263,7 +267,7 @@ def _finding(finding: Finding) -> dict[str, Any]:
 
 
 def _show(content: Mapping[str, Any], wide: bool) -> None:
-    from sharing_affinity.cli import _keys, _output
+    from sharing_affinity.cli._printing import claim_keys, formats
 
     pod, reason = f"pod {content['namespace']}/{content['name']}", _reason(content)
     finding = content["finding"]
@@ -272,9 +276,9 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
         if content["devices"]:
             rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
             print()
-            _output.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)
+            formats.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)
         if finding:
-            print(_output.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
+            print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
         return
     nodes, rest = content["nodes"], content["rest"]
     message = finding["reason"] if finding else content["message"]
@@ -283,11 +287,11 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
         message += f"; also, {finding['reason']}" if finding else ""
     elif content["reason"] == "AlreadyAllocated":
         message = f"{content['message']}: {message}"
-    print(_output.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
+    print(formats.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
     print()
     keyless = [request for request in content["requests"] if request["keys"] is None]
     for request in keyless:
-        _keys.show(request)
+        claim_keys.show(request)
     if wide or not keyless or any(node["cause"] != "NO_KEYS" for node in nodes):
         rows = list(_each(nodes) if wide else _folded(nodes))
         rows += [
@@ -295,7 +299,7 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
             for entry in rest
         ]
         if rows:
-            _output.table("", ("NODE", "DEVICE", "REASON"), rows)
+            formats.table("", ("NODE", "DEVICE", "REASON"), rows)
     reasons = [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
     # Nodes without devices are of interest only where no other node has any.
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
@@ -304,7 +308,7 @@ def _show(content: Mapping[str, Any], wide: bool) -> None:
     if advice:
         print("What to do:")
     for actor, text in advice:
-        print(_output.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+        print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
 
 
 def _reason(content: Mapping[str, Any]) -> str:
@@ -379,7 +383,7 @@ def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[st
     if not parsed_args.target:
         return ["pod"]
     from sharing_affinity.cli import _access
-    from sharing_affinity.runtime import kinds
+    from sharing_affinity.runtime.kube import kinds
 
     async def names(client: Client) -> list[str]:
         namespace = parsed_args.namespace or await client.login.namespace()

@@ -10,7 +10,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from sharing_affinity.cli import FINDINGS, GOOD, CommandError
+from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 
 _EPILOG = """\
 examples:
@@ -56,9 +56,9 @@ def run(args: argparse.Namespace) -> int:
     import json
     from dataclasses import asdict
 
-    from sharing_affinity.cli._files import read
-    from sharing_affinity.cli._lint import KINDS, lint
-    from sharing_affinity.cli._native import native_findings
+    from sharing_affinity.checks.lint.native import native_findings
+    from sharing_affinity.checks.lint.slices import KINDS, lint
+    from sharing_affinity.manifests.documents import read
 
     documents = read(args.filename)
     count = sum(document.raw["kind"] in KINDS for document in documents)

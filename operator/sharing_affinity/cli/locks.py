@@ -13,10 +13,10 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.cli import GOOD, CommandError, suggestion
+from sharing_affinity.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.client import Client
+    from sharing_affinity.runtime.kube.client import Client
 
 _EPILOG = """\
 examples:
@@ -57,10 +57,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 shown, 2 invalid files or unknown pool, 3 no access to the cluster."""
     if args.filename:
-        from sharing_affinity.cli import _offline
         from sharing_affinity.engine import Options
+        from sharing_affinity.inspection import offline
 
-        simulation = _offline.load(args.filename, Options(rule_fences=args.rule_fences))
+        simulation = offline.load(args.filename, Options(rule_fences=args.rule_fences))
         simulation.engine.settle()
         show(simulation.engine.lock_table(), [], args)
         return GOOD
@@ -74,11 +74,12 @@ def run(args: argparse.Namespace) -> int:
 async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     from dataclasses import replace
 
-    from sharing_affinity.cli import _access, _leader
+    from sharing_affinity.cli import _access
     from sharing_affinity.engine import Applied, Engine
-    from sharing_affinity.runtime import kinds, snapshot
+    from sharing_affinity.inspection import leadership
+    from sharing_affinity.runtime.kube import kinds, snapshot
 
-    options = await _leader.options(client)
+    options = await leadership.options(client)
     engine = Engine(replace(options, rule_fences=args.rule_fences or options.rule_fences))
     namespace = args.namespace or await client.login.namespace()
     sight = await snapshot.look(client, snapshot.LOCK_KINDS, namespace)
@@ -100,8 +101,9 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
 
 def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argparse.Namespace) -> None:
     """Print the table."""
-    from sharing_affinity.cli import _holders, _output
+    from sharing_affinity.cli._printing import formats
     from sharing_affinity.engine import DeviceState
+    from sharing_affinity.inspection import odd_holders
 
     every = list(table)
     wanted = [locks for locks in every if _wanted(locks, args.pool)]
@@ -113,7 +115,7 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
         content = {"pools": pools, "unseen": unseen}
         if args.watch and args.output == "yaml":
             print("---")
-        sys.stdout.write(_output.as_text(content, args.output, one_line=args.watch))
+        sys.stdout.write(formats.as_text(content, args.output, one_line=args.watch))
         sys.stdout.flush()
         return
     if args.watch:
@@ -122,7 +124,7 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
     columns = ("POOL", "DEVICE", "STATE", "LOCK", "FREE", "HOLDERS", "CLAIMS")
     rows = [((pool["driver"],) if wide else ()) + row for pool in pools for row in _rows(pool, wide)]
     if rows:
-        _output.table("", (("DRIVER",) if wide else ()) + columns, rows)
+        formats.table("", (("DRIVER",) if wide else ()) + columns, rows)
     else:
         print("no affinity pools found")
     for locks in wanted:
@@ -130,10 +132,10 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
         for device in locks.devices:
             unlocked = device.state is DeviceState.UNRECONSTRUCTABLE
             if device.reason and (locks.status or unlocked):
-                holders = f" ({_holders.describe(device)})" if unlocked else ""
-                print(_output.wrap(f"device {name}/{device.device}: {device.reason}{holders}", "  ", ""))
+                holders = f" ({odd_holders.describe(device)})" if unlocked else ""
+                print(formats.wrap(f"device {name}/{device.device}: {device.reason}{holders}", "  ", ""))
         if not locks.status:
-            print(_output.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
+            print(formats.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
     sys.stdout.flush()
 
 

@@ -57,8 +57,10 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, _preflight, _verdicts, _workloads
+    from sharing_affinity.checks.preflight import cluster, workloads
+    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._printing import check_results
 
-    workloads = _workloads.read(args.manifests, args.namespace)
-    findings = _access.ask(args, lambda client: _preflight.check(client, workloads))
-    return _verdicts.show(findings, args.output)
+    install = workloads.read(args.manifests, args.namespace)
+    findings = _access.ask(args, lambda client: cluster.check(client, install))
+    return check_results.show(findings, args.output)

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from sharing_affinity.cli import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
+from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
 
 T = TypeVar("T", int, float)
 
@@ -181,8 +181,8 @@ def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
     from sharing_affinity.api.gates import parse_gates
     from sharing_affinity.engine import Options
-    from sharing_affinity.runtime import logs, memory
-    from sharing_affinity.runtime.lease import Timing
+    from sharing_affinity.runtime.leader.lease import Timing
+    from sharing_affinity.runtime.process import logs, memory
     from sharing_affinity.runtime.settings import Settings
 
     try:
@@ -232,7 +232,7 @@ def allow_any_user() -> None:
 
 def _serve(settings: Any) -> int:
     from sharing_affinity import kopf_app
-    from sharing_affinity.runtime.client import AccessError, ApiError, NoAnswerError
+    from sharing_affinity.runtime.kube.client import AccessError, ApiError, NoAnswerError
     from sharing_affinity.runtime.preflight import UnfitServerError
 
     try:

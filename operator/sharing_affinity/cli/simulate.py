@@ -6,7 +6,7 @@ import argparse
 import sys
 from typing import Any
 
-from sharing_affinity.cli import GOOD
+from sharing_affinity.command_errors import GOOD
 
 _EPILOG = """\
 examples:
@@ -47,8 +47,8 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
     from dataclasses import replace
 
     from sharing_affinity.api.gates import parse_gates
-    from sharing_affinity.cli._files import InputError
     from sharing_affinity.engine import Options
+    from sharing_affinity.manifests.documents import InputError
 
     try:
         given: dict[str, Any] = parse_gates(args.feature_gates)
@@ -64,14 +64,15 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli import _offline, _output
+    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.inspection import offline
 
-    simulation = _offline.run(_offline.load(args.filename, options_of(args)))
+    simulation = offline.run(offline.load(args.filename, options_of(args)))
     content = simulation.as_json()
     if args.output != "table":
-        sys.stdout.write(_output.as_text(content, args.output))
+        sys.stdout.write(formats.as_text(content, args.output))
         return GOOD
-    _output.table(
+    formats.table(
         "Pods",
         ("POD", "NODE", "REASON", "MESSAGE"),
         (
@@ -79,12 +80,12 @@ def run(args: argparse.Namespace) -> int:
             for p in content["pods"]
         ),
     )
-    _output.table(
+    formats.table(
         "Claims",
         ("CLAIM", "DEVICES"),
         ((f"{c['namespace']}/{c['name']}", _devices(c["allocation"])) for c in content["claims"]),
     )
-    _output.table(
+    formats.table(
         "Devices",
         ("DRIVER", "POOL", "DEVICE", "STATE", "LOCK"),
         ((d["driver"], d["pool"], d["device"], d["state"], _lock(d["lock"])) for d in content["devices"]),

@@ -43,7 +43,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """0: the driver works; 1: something is wrong; 2: bad input; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, _verdicts, _verify, _verify_plan
+    from sharing_affinity.checks.verify import planning, trial
+    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._printing import check_results
 
-    configs = _verify_plan.read(args.filename, args.driver)
-    return _verdicts.show(_access.ask(args, lambda client: _verify.check(client, args, configs)), args.output)
+    configs = planning.read(args.filename, args.driver)
+    options = {"device_class": args.device_class, "image": args.image, "yes": args.yes}
+    findings = _access.ask(args, lambda client: trial.check(client, args.driver, configs, **options))
+    return check_results.show(findings, args.output)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from sharing_affinity.cli import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS
+from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -73,8 +73,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Run the webhook. Exit codes: 2 port in use, 3 no access, 1 failure."""
     from sharing_affinity.cli.run import allow_any_user, own_namespace
-    from sharing_affinity.runtime import logs
-    from sharing_affinity.runtime.client import AccessError, ApiError, NoAnswerError
+    from sharing_affinity.runtime.kube.client import AccessError, ApiError, NoAnswerError
+    from sharing_affinity.runtime.process import logs
     from sharing_affinity.webhook import app
 
     settings = app.Settings(

@@ -9,10 +9,10 @@ from typing import Any, Final
 from sharing_affinity.api import BadObject, Claim, parse_claim
 from sharing_affinity.api.objects import parse_held_claim
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine.cluster_state import ClusterState
-from sharing_affinity.engine.holders import recorded_devices
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.holders import recorded_devices
+from sharing_affinity.engine.state.versions import older
 from sharing_affinity.engine.types import Applied, Changes, Gone, Notice
-from sharing_affinity.engine.versions import older
 
 STEP: Final = 200
 """Claims to look at in one step, which takes about 10 ms."""

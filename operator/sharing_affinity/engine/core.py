@@ -13,14 +13,15 @@ from typing import Any
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import BadObject, Claim, DeviceClass, Record, parse_allocation
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.engine import audit, lock_table, mixed_keys, releases
+from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
-from sharing_affinity.engine.cluster_state import Assumption, ClusterState
-from sharing_affinity.engine.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.hints import evaluated
-from sharing_affinity.engine.pending_pods import Parking, Turn
-from sharing_affinity.engine.placement import Placer
-from sharing_affinity.engine.pod_claims import PodClaims, likeness
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
+from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.queue.pending_pods import Parking, Turn
+from sharing_affinity.engine.reports import lock_table, mixed_keys
+from sharing_affinity.engine.state.cluster_state import Assumption, ClusterState
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,

@@ -31,7 +31,7 @@ from typing import Final
 
 from sharing_affinity.api import Allocation, Claim, Pod
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine.cluster_state import ClusterState
+from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Decision, Placed, PodKey, Reason, Release, Unplaced
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import is_repelled

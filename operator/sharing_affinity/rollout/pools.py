@@ -11,9 +11,9 @@ from typing import Any
 
 from sharing_affinity.api import BadObject, Claim, Extractor, parse_affinity_driver, parse_claim
 from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_rollout
-from sharing_affinity.runtime import snapshot
-from sharing_affinity.runtime.client import MERGE_PATCH, ApiError, Client
-from sharing_affinity.runtime.kinds import CLAIMS, DRIVERS, METADATA, SLICES
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client
+from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES
 
 
 @dataclass(frozen=True, slots=True)

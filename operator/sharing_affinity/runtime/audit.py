@@ -16,12 +16,12 @@ from typing import Any
 import structlog
 
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError, RestoredError
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kinds import CLAIMS
-from sharing_affinity.runtime.metrics import Metrics
-from sharing_affinity.runtime.reflector import Reflector
-from sharing_affinity.runtime.snapshot import pages
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.runtime.kube.snapshot import pages
+from sharing_affinity.runtime.reporting.metrics import Metrics
 
 log = structlog.get_logger("audit")
 

@@ -37,16 +37,16 @@ from sharing_affinity.engine import (
     Placed,
     Release,
 )
-from sharing_affinity.runtime.claim_writes import ClaimWrites
-from sharing_affinity.runtime.conditions import PodConditions
-from sharing_affinity.runtime.events import Recorder
-from sharing_affinity.runtime.kinds import Kind
-from sharing_affinity.runtime.lost_writes import LostWrites
-from sharing_affinity.runtime.metrics import Metrics
-from sharing_affinity.runtime.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
-from sharing_affinity.runtime.reporting import Reporting, Shown, Views, Wanted
-from sharing_affinity.runtime.take_over import Lead, TakeOver
-from sharing_affinity.runtime.writer import Writer
+from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
+from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
+from sharing_affinity.runtime.reporting.conditions import PodConditions
+from sharing_affinity.runtime.reporting.events import Recorder
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.reporter import Reporting, Shown, Views, Wanted
+from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
+from sharing_affinity.runtime.writes.lost_writes import LostWrites
+from sharing_affinity.runtime.writes.writer import Writer
 
 T = TypeVar("T")
 

@@ -21,9 +21,9 @@ from typing import Any
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.record import decode, matches
 from sharing_affinity.engine import Release
-from sharing_affinity.runtime import lease, policy_parameter, snapshot
-from sharing_affinity.runtime.client import MERGE_PATCH, ApiError, Client
-from sharing_affinity.runtime.kinds import (
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client
+from sharing_affinity.runtime.kube.kinds import (
     CLAIMS,
     CONFIG_MAPS,
     DRIVERS,
@@ -34,8 +34,11 @@ from sharing_affinity.runtime.kinds import (
     SLICES,
     TAINT_RULES,
 )
-from sharing_affinity.runtime.pacing import Pacer
-from sharing_affinity.runtime.writer import Outcome, Writer
+from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.runtime.leader import lease
+from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.writes import policy_parameter
+from sharing_affinity.runtime.writes.writer import Writer
 
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 LEASE = "sharing-affinity-operator"

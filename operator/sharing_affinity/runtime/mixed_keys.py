@@ -11,8 +11,8 @@ from typing import Final
 
 from sharing_affinity.engine import Engine, Notice
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.metrics import Metrics
-from sharing_affinity.runtime.take_over import Lead
+from sharing_affinity.runtime.leader.take_over import Lead
+from sharing_affinity.runtime.reporting.metrics import Metrics
 
 INTERVAL: Final = 2.0
 """Seconds between two searches."""

@@ -19,9 +19,9 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import names
-from sharing_affinity.runtime import snapshot
-from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError
-from sharing_affinity.runtime.kinds import FEEDS, Kind
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import FEEDS, Kind
 
 FLOOR: Final = (1, 36)
 

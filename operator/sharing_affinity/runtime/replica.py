@@ -24,23 +24,25 @@ import structlog
 
 from sharing_affinity import __version__
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime import audit, clock, leader_report, mixed_keys, preflight, record_policy
-from sharing_affinity.runtime.claims_client import ClaimsClient
-from sharing_affinity.runtime.client import Client, Login, RestoredError
-from sharing_affinity.runtime.conditions import PodConditions
+from sharing_affinity.runtime import audit, mixed_keys, preflight, record_policy
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.driver_conditions import DriverConditions
-from sharing_affinity.runtime.events import Recorder
-from sharing_affinity.runtime.kinds import CLAIMS, FEEDS, TAINT_RULES, Kind
-from sharing_affinity.runtime.lease import Elector
-from sharing_affinity.runtime.metrics import Metrics
-from sharing_affinity.runtime.pacing import Pacer
-from sharing_affinity.runtime.policy_parameter import PolicyParameter
-from sharing_affinity.runtime.probes import Probes
-from sharing_affinity.runtime.reflector import Reflector
+from sharing_affinity.runtime.kube.client import Client, Login, RestoredError
+from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, TAINT_RULES, Kind
+from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.runtime.leader import leader_report
+from sharing_affinity.runtime.leader.lease import Elector
+from sharing_affinity.runtime.process import clock
+from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.process.probes import Probes
+from sharing_affinity.runtime.reporting.conditions import PodConditions
+from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
+from sharing_affinity.runtime.reporting.events import Recorder
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.views import Views
 from sharing_affinity.runtime.settings import Settings
-from sharing_affinity.runtime.views import Views
-from sharing_affinity.runtime.writer import Writer
+from sharing_affinity.runtime.writes.claims_client import ClaimsClient
+from sharing_affinity.runtime.writes.policy_parameter import PolicyParameter
+from sharing_affinity.runtime.writes.writer import Writer
 
 FIRST_LOOK: Final = 1.0
 """Maximum seconds to wait at the start until the Lease has been read."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from sharing_affinity.engine import Options
-from sharing_affinity.runtime.lease import Timing
+from sharing_affinity.runtime.leader.lease import Timing
 
 
 @dataclass(frozen=True, slots=True)

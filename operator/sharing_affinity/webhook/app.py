@@ -22,10 +22,10 @@ from prometheus_client import CollectorRegistry, ProcessCollector
 
 from sharing_affinity import extraction, kopf_app
 from sharing_affinity.api import names
-from sharing_affinity.runtime.client import ApiError, Client, Login, NoAnswerError
-from sharing_affinity.runtime.kinds import METADATA
-from sharing_affinity.runtime.probes import Probes
-from sharing_affinity.runtime.reflector import Reflector
+from sharing_affinity.runtime.kube.client import ApiError, Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import METADATA
+from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.runtime.process.probes import Probes
 from sharing_affinity.webhook import judging
 from sharing_affinity.webhook.certificates import Material
 from sharing_affinity.webhook.keeper import Keeper

@@ -19,8 +19,8 @@ from typing import Any, Final
 
 import structlog
 
-from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError
-from sharing_affinity.runtime.kinds import Kind
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.webhook import certificates
 from sharing_affinity.webhook.certificates import Material
 

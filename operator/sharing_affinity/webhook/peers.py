@@ -11,8 +11,8 @@ from collections import defaultdict
 import structlog
 
 from sharing_affinity.api import BadObject, MetadataSlice, parse_metadata_slice
-from sharing_affinity.runtime.kinds import Kind
-from sharing_affinity.runtime.reflector import Change, Removal, Upsert
+from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.kube.reflector import Change, Removal, Upsert
 
 log = structlog.get_logger("peers")
 

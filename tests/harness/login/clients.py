@@ -10,9 +10,10 @@ from typing import Any
 import aiohttp
 
 from affinity_driver import kube
-from sharing_affinity.cli import CommandError, _access
+from sharing_affinity.cli import _access
+from sharing_affinity.command_errors import CommandError
 from sharing_affinity.kopf_app import Sessions
-from sharing_affinity.runtime.client import AccessError, Login
+from sharing_affinity.runtime.kube.client import AccessError, Login
 
 ERRORS = (CommandError, AccessError, kube.ApiError, aiohttp.ClientError)
 

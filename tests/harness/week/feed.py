@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from typing import Any
 
-from sharing_affinity.runtime.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
 
 Json = dict[str, Any]
 Change = tuple[Json, bool]

@@ -11,7 +11,7 @@ from typing import Any
 from e2e.api import STRATEGIC_PATCH
 from harness.week.feed import insist
 from harness.week.manifests import SECONDS
-from sharing_affinity.runtime.client import Client
+from sharing_affinity.runtime.kube.client import Client
 
 Json = dict[str, Any]
 

@@ -39,8 +39,8 @@ from sharing_affinity.engine import (
     PoolLocks,
     Unplaced,
 )
-from sharing_affinity.engine.device_index import DeviceIndex, NotReady
-from sharing_affinity.engine.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.state.device_index import DeviceIndex, NotReady
 
 JSON = dict[str, Any]
 NODES = ("n0", "n1")

@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from sharing_affinity.cli import _files, _lint, make_parser
+from sharing_affinity.checks.lint import slices
+from sharing_affinity.cli import make_parser
+from sharing_affinity.manifests.documents import read
 
 ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "docs/driver-contract.md").read_text()
@@ -18,9 +20,9 @@ def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:
     blocks = re.findall(r"```yaml\n(.*?)```", TEXT, re.DOTALL)
     path = tmp_path / "pool.yaml"
     path.write_text("---\n".join(blocks))
-    documents = _files.read([str(path)])
+    documents = read([str(path)])
     assert [document.raw["kind"] for document in documents] == ["ResourceSlice", "SharingAffinitySlice"]
-    assert _lint.lint(documents) == []
+    assert slices.lint(documents) == []
 
 
 def test_files_exist() -> None:

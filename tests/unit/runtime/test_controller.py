@@ -15,9 +15,9 @@ from harness.controllers import Lead, controller, until
 from prometheus_client import generate_latest
 
 from sharing_affinity.engine import Applied, Decision, Engine, Options, Placed, PodKey, Release
-from sharing_affinity.runtime.kinds import CLAIMS, FEEDS
-from sharing_affinity.runtime.metrics import Metrics
-from sharing_affinity.runtime.reflector import Reflector, Upsert
+from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS
+from sharing_affinity.runtime.kube.reflector import Reflector, Upsert
+from sharing_affinity.runtime.reporting.metrics import Metrics
 
 
 @pytest.mark.parametrize("turns", range(6))
@@ -38,7 +38,7 @@ async def test_a_controller_ends_if_changes_arrive_with_the_cancellation(turns: 
 async def test_a_watch_ends_if_a_relist_is_requested_with_the_cancellation(turns: int) -> None:
     class Refusing:
         async def request(self, *_: object, **__: object) -> object:
-            from sharing_affinity.runtime.client import NoAnswerError
+            from sharing_affinity.runtime.kube.client import NoAnswerError
 
             raise NoAnswerError("nobody there", sent=False)
 

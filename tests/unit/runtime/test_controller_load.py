@@ -21,15 +21,15 @@ from harness.controllers import until
 
 from sharing_affinity.engine import Engine, Options, Reason
 from sharing_affinity.runtime import audit
-from sharing_affinity.runtime.conditions import PodConditions
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.events import Recorder
-from sharing_affinity.runtime.kinds import CLAIMS, FEEDS
-from sharing_affinity.runtime.metrics import Metrics
-from sharing_affinity.runtime.pacing import Pacer
-from sharing_affinity.runtime.reflector import Known, ListBegun, ListEnded, _slices
+from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS
+from sharing_affinity.runtime.kube.reflector import Known, ListBegun, ListEnded, _slices
+from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.replica import tune_collector
-from sharing_affinity.runtime.views import Views
+from sharing_affinity.runtime.reporting.conditions import PodConditions
+from sharing_affinity.runtime.reporting.events import Recorder
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.views import Views
 
 CLAIM_COUNT = 10_000
 NODES = 50

@@ -8,8 +8,8 @@ import pytest
 
 from kubernetes_cel import Environment
 from sharing_affinity.api import MetadataSlice, parse_metadata_slice
-from sharing_affinity.runtime.kinds import METADATA
-from sharing_affinity.runtime.reflector import Removal, Upsert
+from sharing_affinity.runtime.kube.kinds import METADATA
+from sharing_affinity.runtime.kube.reflector import Removal, Upsert
 from sharing_affinity.webhook import judging
 from sharing_affinity.webhook.peers import Peers
 

@@ -1,0 +1,1 @@
+"""Finds out whether sharing affinity works in a cluster."""

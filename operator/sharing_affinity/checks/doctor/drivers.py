@@ -1,0 +1,102 @@
+"""The checks of ``sharing-affinity doctor`` for what drivers publish.
+
+Stored conditions stay as they are when the operator stops. So an engine judges the objects again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from sharing_affinity.api import names, reasons
+from sharing_affinity.api.keys import some
+from sharing_affinity.checks.verdicts import OK, WRONG, Finding
+from sharing_affinity.command_errors import suggestion
+from sharing_affinity.engine import Applied, DeviceState, DriverStatus, Engine, Options, PoolLocks
+from sharing_affinity.inspection import odd_holders
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.kinds import DRIVERS, METADATA
+from sharing_affinity.runtime.reporting.driver_conditions import driver_view
+
+Json = Mapping[str, Any]
+
+
+async def drivers(client: Client, only: str | None, options: Options) -> AsyncIterator[Finding]:
+    """Check one driver, or all that have sharing affinity."""
+    objects = await snapshot.read(client, (replace(kind, optional=True) for kind in snapshot.LOCK_KINDS))
+    engine, now = Engine(options), client.server_time
+    for raw in objects:
+        engine.observe(Applied(raw), now)
+    snapshot.settle(engine)
+    declared = {status.name: status for status in engine.driver_statuses(now)}
+    stored = {raw["metadata"]["name"]: raw for raw in objects if raw["kind"] == DRIVERS.kind}
+    adopted = sorted({*declared, *(pool.driver for pool in engine.published()[1] if pool.affinity)})
+    if not only and not adopted:
+        yield Finding("drivers", OK, "no driver has sharing affinity yet")
+    for driver in [only] if only else adopted:
+        findings = [*_declared(declared[driver], stored[driver])] if driver in declared else []
+        if not engine.driver_pools(driver):
+            hint = suggestion(driver, sorted({pool.driver for pool in engine.published()[1]}))
+            remedy = "check that the driver's pods run, and read their logs"
+            findings.append(Finding("slices", WRONG, f"driver {driver} publishes no slices{hint}", remedy))
+        elif driver not in adopted:
+            found = f"driver {driver} has no sharing affinity: kube-scheduler allocates its devices"
+            findings.append(Finding("slices", WRONG, found, f"create a {names.DRIVER_KIND} for it"))
+        elif pools := engine.lock_table(pool.id for pool in engine.driver_pools(driver)):
+            findings += _pools(driver, pools, objects)
+        for finding in findings:
+            yield finding
+
+
+def _false(raw: Json) -> list[Json]:
+    """The stored conditions that are False, unless they are about an earlier spec."""
+    generation = raw["metadata"].get("generation")
+    conditions = (raw.get("status") or {}).get("conditions") or ()
+    return [
+        c for c in conditions if c["status"] == "False" and c.get("observedGeneration") in (None, generation)
+    ]
+
+
+def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
+    stored = _false(raw)
+    served = all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
+    false = [c for c in driver_view(status, rules_served=served)["conditions"] if c["status"] == "False"]
+    # Only the operator has tried the extractors on pending claims.
+    false += [c for c in stored if c["type"] == reasons.EXTRACTORS_HEALTHY]
+    what = f"{names.DRIVER_KIND} {status.name}"
+    for condition in {c["reason"]: c for c in false}.values():
+        found = f"{what}: {condition['type']} is False: {condition['message']}"
+        yield Finding("object", WRONG, found, _look_up(condition["reason"]))
+    if not false:
+        yield Finding("object", OK, f"{what}: its extractors compile, and its devices are fenced")
+
+
+def _pools(driver: str, pools: Sequence[PoolLocks], objects: Sequence[Json]) -> Iterator[Finding]:
+    reported = {
+        raw["spec"]["pool"]["name"]: (condition["reason"], condition["message"])
+        for raw in objects
+        if raw["kind"] == METADATA.kind and raw["spec"]["driver"] == driver
+        for condition in _false(raw)
+        if condition["type"] not in (reasons.ACCEPTED, reasons.JOINED)
+    }
+    problems: dict[tuple[str, str], list[str]] = {}
+    for pool in pools:
+        if problem := reported.get(pool.pool) if pool.status else (pool.reason, pool.message):
+            problems.setdefault(problem, []).append(pool.pool)
+        for device in pool.devices if pool.status else ():
+            if device.state is DeviceState.UNRECONSTRUCTABLE:
+                found = (
+                    f"{driver}/{pool.pool}/{device.device}: {device.reason} ({odd_holders.describe(device)})"
+                )
+                remedy = "undo a recent change of extractors; else delete the pods of the claims named first"
+                yield Finding("devices", WRONG, found, remedy)
+    for (reason, message), affected in problems.items():
+        yield Finding("slices", WRONG, f"driver {driver}, pool {some(affected)}: {message}", _look_up(reason))
+    if good := len(pools) - sum(map(len, problems.values())):
+        yield Finding("slices", OK, f"driver {driver}: {good} of {len(pools)} pools are usable")
+
+
+def _look_up(reason: str) -> str:
+    return f"see {reason} in docs/troubleshooting.md"

@@ -1,0 +1,83 @@
+"""The checks of ``sharing-affinity doctor`` for the product itself: leader, version, policies, webhook."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from typing import Final
+
+from sharing_affinity import __version__
+from sharing_affinity.api import names
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.names import VIEW_ROLE
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.inspection import leadership
+from sharing_affinity.manifests import admission
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.kinds import DRIVERS, POLICIES, Kind
+from sharing_affinity.runtime.leader.leader_report import Leader
+
+_ADMISSION: Final = (
+    POLICIES,
+    Kind("ValidatingAdmissionPolicyBinding", POLICIES.group_version, "validatingadmissionpolicybindings"),
+    Kind("MutatingAdmissionPolicy", POLICIES.group_version, "mutatingadmissionpolicies"),
+    Kind("MutatingAdmissionPolicyBinding", POLICIES.group_version, "mutatingadmissionpolicybindings"),
+)
+_WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfigurations/sharing-affinity"
+
+
+def operator(leader: Leader | None) -> Iterator[Finding]:
+    """Check that an operator allocates, and that it decides as this command does."""
+    if leader is None:
+        remedy = f"bind ClusterRole {VIEW_ROLE}, or name the Lease with --lease"
+        yield Finding("leader", UNKNOWN, "the operator's Lease was not read", remedy)
+        return
+    if outage := leadership.outage(leader):
+        yield Finding("leader", WRONG, str(outage), outage.advice)
+    else:
+        yield Finding("leader", OK, f"{leader.identity} leads and allocates")
+    if leader.leads and leader.version == __version__:
+        yield Finding("version", OK, f"operator and command line have version {__version__}")
+    elif leader.leads:
+        found = f"the operator has version {leader.version or '(not reported)'}, this command {__version__}"
+        yield Finding("version", UNKNOWN, found, "use the command line of the operator's version")
+
+
+async def policies(client: Client) -> AsyncIterator[Finding]:
+    """Check that every admission policy exists, and is bound with its action."""
+    stored = {(raw["kind"], raw["metadata"]["name"]): raw for raw in await snapshot.read(client, _ADMISSION)}
+    off = set()
+    for shipped in admission.manifests():
+        name, actions = shipped["metadata"]["name"], set(shipped["spec"].get("validationActions", ()))
+        raw = stored.get((shipped["kind"], name))
+        if raw is None or not actions <= set(raw["spec"].get("validationActions", ())):
+            off.add(name)
+    if off:
+        remedy = "apply the operator's manifests again (Helm: policies.enabled)"
+        yield Finding("policies", WRONG, f"missing or not enforced: {some(sorted(off))}", remedy)
+    else:
+        yield Finding("policies", OK, "all admission policies exist and are bound")
+
+
+async def webhook(client: Client) -> AsyncIterator[Finding]:
+    """Create an invalid object as a dry run, because the API server ignores a failing webhook in silence."""
+    typo = {
+        "apiVersion": DRIVERS.group_version,
+        "kind": DRIVERS.kind,
+        "metadata": {"generateName": "doctor-"},
+        "spec": {"sharingAffinity": [{"name": "doctor", "expression": "("}]},
+    }
+    try:
+        await client.request("GET", _WEBHOOK)
+        await client.request("POST", DRIVERS.path, params={"dryRun": "All"}, body=typo)
+    except ApiError as error:
+        if f'webhook.{names.GROUP}" denied' in error.message:
+            yield Finding("webhook", OK, "the webhook refuses invalid extractors")
+        elif error.status == 404:
+            found = "not installed, so invalid extractors are stored"
+            yield Finding("webhook", UNKNOWN, found, "install it for early feedback (Helm: webhook.enabled)")
+        else:
+            yield Finding("webhook", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
+    else:
+        remedy = "check that the webhook's pods are ready, and that the API server can reach them"
+        yield Finding("webhook", WRONG, "an invalid extractor was admitted", remedy)

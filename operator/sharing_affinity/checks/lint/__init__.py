@@ -1,0 +1,1 @@
+"""Finds problems of objects in files."""

@@ -1,0 +1,188 @@
+"""The checks of `sharing-affinity lint`: schema, extractors, cost, and pools."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from kubernetes_cel import CompileError, Environment
+from sharing_affinity import extraction, pools
+from sharing_affinity.api import (
+    AffinityDriver,
+    BadObject,
+    MetadataSlice,
+    ResourceSlice,
+    TaintRule,
+    names,
+    parse_affinity_driver,
+    parse_metadata_slice,
+    parse_slice,
+    parse_taint_rule,
+)
+from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
+from sharing_affinity.manifests.documents import Document
+
+KINDS = (names.SLICE_KIND, names.DRIVER_KIND, "ResourceSlice")
+"""At least one object has to be of these kinds."""
+
+
+@dataclass(frozen=True, slots=True)
+class LintFinding:
+    """A problem. `rule` is schema, compile, cost, pool or native; `where` is `file:line`."""
+
+    where: str
+    kind: str
+    name: str
+    path: str
+    rule: str
+    message: str
+
+    def __str__(self) -> str:
+        path = f" {self.path}" if self.path else ""
+        return f"{self.where}: {self.kind} {self.name}{path}: {self.message} [{self.rule}]"
+
+
+def lint(documents: Sequence[Document], *, rule_fences: bool = False) -> list[LintFinding]:
+    """Find all problems of the slices among the documents. Other kinds are ignored."""
+    findings: list[LintFinding] = []
+    environment, checker = extraction.environment(), SchemaChecker()
+    schemas = {
+        names.SLICE_KIND: schema_of(names.SLICE_PLURAL),
+        names.DRIVER_KIND: schema_of(names.DRIVER_PLURAL),
+    }
+    metadata: list[tuple[Document, MetadataSlice]] = []
+    slices: list[tuple[Document, ResourceSlice]] = []
+    rules: list[TaintRule] = []
+    drivers: dict[str, AffinityDriver] = {}
+    for document in documents:
+        kind = document.raw.get("kind")
+        if kind in schemas:
+            found = [
+                finding(document, path, "schema", message)
+                for path, message in checker.check(as_stored(document.raw), schemas[kind])
+            ]
+            if document.raw.get("apiVersion") != names.API_VERSION:
+                found.append(finding(document, "apiVersion", "schema", f"must be {names.API_VERSION}"))
+            findings.extend(found)
+            try:
+                parse = parse_metadata_slice if kind == names.SLICE_KIND else parse_affinity_driver
+                parsed = parse(document.raw)
+            except BadObject as problem:
+                if not found:
+                    findings.append(finding(document, problem.path, "schema", problem.problem))
+                continue
+            findings.extend(_extractors(document, parsed, environment))
+            if isinstance(parsed, AffinityDriver):
+                drivers[parsed.meta.name] = parsed
+                findings.extend(_together(document, parsed, environment))
+            else:
+                metadata.append((document, parsed))
+        elif kind == "ResourceSlice":
+            try:
+                slices.append((document, parse_slice(document.raw)))
+            except BadObject as problem:
+                findings.append(finding(document, problem.path, "schema", problem.problem))
+        elif kind == "DeviceTaintRule":
+            try:
+                rules.append(parse_taint_rule(document.raw))
+            except BadObject as problem:
+                findings.append(finding(document, problem.path, "schema", problem.problem))
+    findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences))
+    return findings
+
+
+def finding(document: Document, path: str, rule: str, message: str) -> LintFinding:
+    """Create a finding for a path in a document."""
+    meta = document.raw.get("metadata")
+    name = meta.get("name") if isinstance(meta, dict) else None
+    path = path.removeprefix("$.").lstrip(".")
+    return LintFinding(
+        where=document.locate(path),
+        kind=str(document.raw.get("kind")),
+        name=str(name or "(no name)"),
+        path=path,
+        rule=rule,
+        message=message,
+    )
+
+
+def _together(document: Document, found: AffinityDriver, environment: Environment) -> Iterator[LintFinding]:
+    """What the extractors of a driver may not be together."""
+    for problem in pools.extractor_problems([found], pools.estimates(environment)):
+        yield finding(document, problem.path, "pool" if problem.path else "cost", problem.message)
+
+
+def _extractors(
+    document: Document, found: MetadataSlice | AffinityDriver, environment: Environment
+) -> Iterator[LintFinding]:
+    for i, extractor in enumerate(found.extractors):
+        path = f"spec.sharingAffinity[{i}].expression"
+        try:
+            program = environment.compile(extractor.expression, output="string")
+        except CompileError as problem:
+            yield finding(document, path, "compile", f"{extractor.name} ({problem.kind}): {problem.message}")
+            continue
+        if program.estimate.max > names.POOL_COST_BUDGET:
+            cost = "has no bound" if program.estimate.max >= 2**60 else f"is {program.estimate.max}"
+            yield finding(
+                document,
+                path,
+                "cost",
+                f"{extractor.name}: the estimated cost {cost}, over the pool's budget of "
+                f"{names.POOL_COST_BUDGET}; docs/cel.md says what to write instead",
+            )
+
+
+def _pools(
+    metadata: Sequence[tuple[Document, MetadataSlice]],
+    slices: Sequence[tuple[Document, ResourceSlice]],
+    rules: Sequence[TaintRule],
+    drivers: Mapping[str, AffinityDriver],
+    environment: Environment,
+    rule_fences: bool,
+) -> Iterator[LintFinding]:
+    estimate = pools.estimates(environment)
+    members: dict[tuple[str, str], list[tuple[Document, ResourceSlice]]] = defaultdict(list)
+    for document, member in slices:
+        members[member.driver, member.pool].append((document, member))
+    described: dict[tuple[str, str], list[tuple[Document, MetadataSlice]]] = defaultdict(list)
+    for document, meta in metadata:
+        described[meta.driver, meta.pool].append((document, meta))
+    for driver, pool in sorted({*members, *described}):
+        own, about = members[driver, pool], described[driver, pool]
+        first = (about or own)[0][0]
+        if own:
+            judged = pools.validate(
+                driver,
+                pool,
+                [member for _, member in own],
+                [meta for _, meta in about],
+                rules=rules,
+                rule_fences=rule_fences,
+                declared=drivers.get(driver),
+                estimate=estimate,
+            )
+            if judged.state not in (pools.PoolState.JOINED, pools.PoolState.STOCK):
+                message = f"pool {driver}/{pool}: {judged.state}: {judged.message}"
+                yield finding(first, "", "pool", message)
+        else:
+            yield from _described_only(driver, pool, about, estimate)
+
+
+def _described_only(
+    driver: str, pool: str, about: Sequence[tuple[Document, MetadataSlice]], estimate: pools.Estimate
+) -> Iterator[LintFinding]:
+    """Check the rules of a pool that need no ResourceSlice."""
+    newest = max(meta.generation for _, meta in about)
+    documents = {id(meta): document for document, meta in about if meta.generation == newest}
+    current = [meta for _, meta in about if meta.generation == newest]
+    for problem in pools.extractor_problems(current, estimate):
+        message = f"pool {driver}/{pool}: {problem.message}"
+        rule = "pool" if problem.path else "cost"
+        yield finding(documents[id(problem.owner)], problem.path, rule, message)
+    counts = sorted({meta.count for meta in current})
+    if len(counts) > 1:
+        numbers = ", ".join(map(str, counts))
+        message = f"pool {driver}/{pool}: its slices disagree on resourceSliceCount: {numbers}"
+        yield finding(documents[id(current[-1])], "spec.pool.resourceSliceCount", "pool", message)

@@ -1,0 +1,30 @@
+"""The results of checks, as ``doctor``, ``preflight`` and ``verify`` print them."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+
+OK, UNKNOWN, WRONG = "ok", "unknown", "wrong"
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """The result of one check, and what to do about it."""
+
+    check: str
+    verdict: str
+    found: str
+    remedy: str = ""
+
+
+async def seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
+    """The findings of one check, or that the caller may not see what it needs."""
+    from sharing_affinity.runtime.kube.client import ApiError
+
+    try:
+        return [finding async for finding in findings]
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return [Finding(name, UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")]

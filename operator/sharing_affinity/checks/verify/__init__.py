@@ -1,0 +1,1 @@
+"""Tries a driver on a cluster, with real pods."""

@@ -1,0 +1,23 @@
+"""Prints the findings of ``doctor``, ``preflight`` and ``verify``."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from dataclasses import asdict
+
+from sharing_affinity.checks.verdicts import WRONG, Finding
+from sharing_affinity.cli._printing import formats
+from sharing_affinity.command_errors import FINDINGS, GOOD
+
+
+def show(findings: Sequence[Finding], output: str) -> int:
+    """Print the findings. Returns the exit code."""
+    healthy = all(finding.verdict != WRONG for finding in findings)
+    if output != "table":
+        content = {"healthy": healthy, "findings": [asdict(finding) for finding in findings]}
+        sys.stdout.write(formats.as_text(content, output))
+    else:
+        rows = [(finding.verdict, finding.check, finding.found, finding.remedy) for finding in findings]
+        formats.table("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
+    return GOOD if healthy else FINDINGS

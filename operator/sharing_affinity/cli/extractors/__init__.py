@@ -1,0 +1,87 @@
+"""``sharing-affinity extractors``: add, change and remove the extractors of pools in use."""
+
+from __future__ import annotations
+
+import argparse
+
+from sharing_affinity.command_errors import CommandError
+
+_EPILOG = """\
+examples:
+  sharing-affinity extractors status --driver nic.example.com
+  sharing-affinity extractors plan --driver nic.example.com -f keys.yaml
+  sharing-affinity extractors apply --driver nic.example.com -f keys.yaml
+
+Exit code: 0 if done, 1 if a device in use would take no new claims, or if a
+pool was skipped.
+"""
+
+
+def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    from sharing_affinity.cli import _arguments
+
+    parser = subparsers.add_parser(
+        "extractors",
+        help="change the extractors of pools in use",
+        description="Add, change and remove extractors while pods use the devices. Needs ClusterRole "
+        "sharing-affinity-admin.",
+        epilog=_EPILOG,
+    )
+    actions = parser.add_subparsers(title="actions", dest="action", required=True, metavar="ACTION")
+    plan = _action(actions, "plan", "show what a change would do to each device")
+    apply = _action(
+        actions, "apply", "change the extractors, except where a device in use would take no new claims"
+    )
+    _action(actions, "hold", "keep the published extractors while drivers are replaced")
+    status = _action(actions, "status", "show the published extractors of each pool")
+    for action in (plan, apply):
+        change = action.add_mutually_exclusive_group(required=True)
+        change.add_argument(
+            "-f", "--extractors", metavar="FILE", help="replace all extractors by those in FILE"
+        )
+        change.add_argument(
+            "--retire",
+            action="append",
+            metavar="KEY",
+            help="remove the extractor of KEY, keep all others; repeatable",
+        )
+    for action in (plan, status):
+        _arguments.add_output(action)
+    apply.add_argument("--idle-only", action="store_true", help="change only pools that no claim uses")
+    apply.add_argument(
+        "--force",
+        action="store_true",
+        help="change all pools, even if devices in use then take no new claims",
+    )
+    apply.add_argument(
+        "--wait",
+        type=_arguments.duration,
+        default="0s",
+        metavar="TIME",
+        help="wait this long for skipped pools to drain and for drivers to publish, for example 10m "
+        "(default: %(default)s)",
+    )
+
+
+def _action(
+    actions: argparse._SubParsersAction[argparse.ArgumentParser], name: str, text: str
+) -> argparse.ArgumentParser:
+    from sharing_affinity.cli import _arguments
+
+    action = actions.add_parser(name, help=text, description=f"{text[0].upper()}{text[1:]}.")
+    action.add_argument("--driver", required=True, metavar="NAME", help="name of the DRA driver")
+    action.add_argument("--pool", action="append", metavar="NAME", help="only this pool; repeatable")
+    _arguments.add_cluster(action)
+    return action
+
+
+def run(args: argparse.Namespace) -> int:
+    """0: done; 1: a device would take no new claims, or a pool was skipped; 2: bad input; 3: no access."""
+    from sharing_affinity.cli import _access
+    from sharing_affinity.cli.extractors.actions import ACTIONS
+    from sharing_affinity.extractors_file import FileError
+
+    try:
+        return _access.ask(args, lambda client: ACTIONS[args.action](client, args))
+    except FileError as error:
+        raise CommandError(str(error)) from error

@@ -1,0 +1,232 @@
+"""The actions of ``sharing-affinity extractors``."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import sys
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+
+if TYPE_CHECKING:
+    from sharing_affinity.api import Extractor
+    from sharing_affinity.rollout.impact import PoolChange
+    from sharing_affinity.rollout.pools import LivePool, Snapshot
+    from sharing_affinity.runtime.kube.client import Client
+
+PAUSE, PATIENCE = 0.5, 10.0
+"""Seconds between two reads, and how long a pool is retried that changes between read and write."""
+
+
+async def _plan(client: Client, args: argparse.Namespace) -> int:
+    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.cli.extractors import printing
+    from sharing_affinity.extraction import CelEvaluator
+    from sharing_affinity.rollout.impact import stranded
+
+    wanted = _wanted(args)
+    now = await _read(client, args)
+    changes = _changes(now, args.driver, wanted)
+    evaluator = CelEvaluator()
+    sets = {(change.before, change.after) for change in changes if change.before}
+    claims = sorted({c for pair in sets for c in stranded(args.driver, *pair, now.claims, evaluator)})
+    if args.output == "table":
+        printing.show(changes, claims)
+    else:
+        left_out = [
+            {"namespace": c.namespace, "claim": c.claim, "request": c.request, "problem": c.problem}
+            for c in claims
+        ]
+        content = {"pools": [printing.as_json(change) for change in changes], "leftOut": left_out}
+        sys.stdout.write(formats.as_text(content, args.output))
+    return FINDINGS if any(change.breaks for change in changes) else GOOD
+
+
+async def _apply(client: Client, args: argparse.Namespace) -> int:
+    from sharing_affinity.cli.extractors import printing
+
+    wanted = _wanted(args)
+    started = time.monotonic()
+    explained: set[str] = set()
+    while True:
+        now = await _read(client, args)
+        changes = _changes(now, args.driver, wanted)
+        of_object = [change for change in changes if now.declared and not now.pools[change.pool].metadata]
+        others = [change for change in changes if change not in of_object]
+        skipped, pending, raced = await _roll_out(client, now.pools, others, args)
+        if of_object:
+            skipped += await _declare(client, now, of_object, args)
+        for change in skipped:
+            if change.pool not in explained:
+                explained.add(change.pool)
+                printing.explain(change, now.pools[change.pool])
+        if not skipped and not pending:
+            print(f"{len(changes)} pool(s) publish the extractors")
+            return GOOD
+        if time.monotonic() - started >= max(args.wait, PATIENCE if raced else 0.0):
+            if raced:
+                print(f"not rolled out: {', '.join(raced)}: the slices changed during every attempt")
+            elif pending and args.wait:
+                print(f"not published yet: {', '.join(pending)}; check that the driver runs on these nodes")
+            return FINDINGS if skipped or raced or (pending and args.wait) else GOOD
+        await asyncio.sleep(PAUSE)
+
+
+async def _roll_out(
+    client: Client, pools: Mapping[str, LivePool], changes: Sequence[PoolChange], args: argparse.Namespace
+) -> tuple[list[PoolChange], list[str], list[str]]:
+    """Start the roll-out where it is allowed. Returns the changes that were skipped, the pools that do not
+    publish the extractors yet, and those of them that changed between read and write."""
+    from sharing_affinity.api.extractors import same_extractors
+    from sharing_affinity.api.rollout import Rollout
+    from sharing_affinity.cli.extractors import printing
+    from sharing_affinity.rollout.pools import start
+
+    skipped: list[PoolChange] = []
+    pending: list[str] = []
+    raced: list[str] = []
+    for change in changes:
+        pool = pools[change.pool]
+        rollout = pool.rollout or Rollout(pool.extractors)
+        asked = not rollout.hold and same_extractors(rollout.extractors, change.after)
+        if asked and change.same:
+            continue
+        refused = (change.breaks and not args.force) or (args.idle_only and not change.idle)
+        if not pool.metadata or (refused and not asked):
+            skipped.append(change)
+            continue
+        pending.append(change.pool)
+        if asked:
+            continue
+        if await start(client, pool, Rollout(change.after)):
+            print(f"pool {change.pool}: rolled out: {printing.difference(change)}")
+        else:
+            raced.append(change.pool)
+    return skipped, pending, raced
+
+
+async def _declare(
+    client: Client, now: Snapshot, changes: Sequence[PoolChange], args: argparse.Namespace
+) -> list[PoolChange]:
+    """Change a SharingAffinityDriver, if no pool stands against it. Returns the changes that do."""
+    from sharing_affinity.cli.extractors import printing
+    from sharing_affinity.rollout.pools import declare
+
+    assert now.declared is not None
+    name = f"SharingAffinityDriver {now.declared['metadata']['name']}"
+    if args.pool:
+        raise CommandError(f"{name} has one list of extractors for all pools; leave out --pool")
+    if all(change.same for change in changes):
+        return []
+    refused = [c for c in changes if (c.breaks and not args.force) or (args.idle_only and not c.idle)]
+    if refused:
+        return refused
+    await declare(client, now.declared, changes[0].after)
+    print(f"{name}: {printing.difference(changes[0])}")
+    return []
+
+
+async def _hold(client: Client, args: argparse.Namespace) -> int:
+    from sharing_affinity.api.rollout import Rollout
+    from sharing_affinity.rollout.pools import start
+
+    code = GOOD
+    for name, pool in (await _read(client, args)).pools.items():
+        if not pool.metadata:
+            print(f"pool {name}: the driver publishes no extractors to hold")
+        elif await start(client, pool, Rollout(pool.extractors, hold=True)):
+            print(f"pool {name}: holds {_names(pool.extractors)}")
+        else:
+            print(f"pool {name}: the slices have just changed; run this again", file=sys.stderr)
+            code = FINDINGS
+    return code
+
+
+async def _status(client: Client, args: argparse.Namespace) -> int:
+    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.cli.extractors import printing
+
+    now = await _read(client, args)
+    changes = _changes(now, args.driver, lambda pool, published: published)
+    if args.output != "table":
+        content = [{**printing.as_json(c), "rolledOut": _progress(now.pools[c.pool])} for c in changes]
+        sys.stdout.write(formats.as_text({"pools": content}, args.output))
+        return GOOD
+    rows = []
+    for change in changes:
+        states = [printing.state(device.before, change.before) for device in change.devices]
+        counted = ", ".join(f"{states.count(state)} {state}" for state in sorted(set(states)))
+        progress = _progress(now.pools[change.pool])
+        rows.append((change.pool, _names(change.before), progress or "-", counted or "none"))
+    formats.table("", ("POOL", "KEYS", "ROLLED OUT", "DEVICES"), rows)
+    return GOOD
+
+
+def _progress(pool: LivePool) -> str:
+    from sharing_affinity.api.extractors import same_extractors
+
+    rollout = pool.rollout
+    if rollout is None:
+        return ""
+    if rollout.hold:
+        return "held"
+    published = same_extractors(rollout.extractors, pool.extractors)
+    return "published" if published else "waiting for the publisher"
+
+
+def _names(extractors: Sequence[Extractor]) -> str:
+    return ",".join(extractor.name for extractor in extractors) or "-"
+
+
+async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
+    """The pools that were asked for. Raises `CommandError` if one does not exist."""
+    from sharing_affinity.rollout.pools import read
+
+    now = await read(client, args.driver)
+    for problem in now.unreadable:
+        print(f"claim ignored: {problem}", file=sys.stderr)
+    chosen = args.pool or list(now.pools)
+    missing = sorted(set(chosen) - now.pools.keys())
+    if missing or not chosen:
+        raise CommandError(f"driver {args.driver} publishes no pool {', '.join(missing)}".rstrip())
+    return replace(now, pools={name: now.pools[name] for name in sorted(chosen)})
+
+
+Wanted = Callable[[str, "tuple[Extractor, ...]"], "tuple[Extractor, ...]"]
+
+
+def _wanted(args: argparse.Namespace) -> Wanted:
+    """From a pool's published extractors to those after the change."""
+    from sharing_affinity import extractors_file
+
+    if args.extractors is not None:
+        whole = extractors_file.read(Path(args.extractors))
+        return lambda pool, published: whole
+
+    def without(pool: str, published: tuple[Extractor, ...]) -> tuple[Extractor, ...]:
+        left = tuple(extractor for extractor in published if extractor.name not in args.retire)
+        if published and not left:
+            raise CommandError(
+                f"pool {pool}: no key would be left; turn sharing affinity off for the driver instead"
+            )
+        return left
+
+    return without
+
+
+def _changes(now: Snapshot, driver: str, wanted: Wanted) -> Any:
+    from sharing_affinity.extraction import CelEvaluator
+    from sharing_affinity.rollout.impact import impact
+
+    devices = {name: pool.devices for name, pool in now.pools.items()}
+    before = {name: pool.extractors for name, pool in now.pools.items()}
+    after = {name: wanted(name, extractors) for name, extractors in before.items()}
+    return impact(driver, devices, before, after, now.claims, CelEvaluator())
+
+
+ACTIONS = {"plan": _plan, "apply": _apply, "hold": _hold, "status": _status}

@@ -1,0 +1,121 @@
+"""The devices of one node that each request of a pod may get: what the device search works on.
+
+Mode All is resolved here, because the meaning of "all" must not depend on how far a search has come: one pool
+that cannot be judged makes the node unsuitable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from sharing_affinity.allocator import Candidate, Leaf, NodeError, NodePool, Problem, capacity, pools_on_node
+from sharing_affinity.allocator.capacity import CapacityError
+from sharing_affinity.allocator.model import Requests
+from sharing_affinity.api import Claim, DeviceClass, Node, RequestSpec
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.pools import PoolState, for_scheduler
+
+_ONLY_WITHHELD: Final = (PoolState.UNFENCED, PoolState.FENCED_WITHOUT_METADATA, PoolState.BREACHED)
+"""States of pools whose slices are complete and valid."""
+
+
+def affinity_problem(
+    state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, node: Node, now: float, max_steps: int
+) -> Problem:
+    """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged."""
+    node_pools = state.pool_cache.node_pools(node)
+    requests = _Candidates(state, node_pools, True).requests(pod_claims.ours)
+    holding = [leaf for claim in requests for request in claim for leaf in request if not leaf.spec.admin]
+    pools = [node_pool.pool for node_pool in node_pools if node_pool.pool.affinity]
+    settles_at = state.pool_cache.settles_at
+    return Problem(
+        pod_claims.ours,
+        requests,
+        max_steps,
+        state.options.scoring,
+        {
+            (pool.id, leaf.claim, leaf.name): reader.keys_of(pod_claims, pool, leaf.claim, leaf.name)
+            for leaf in holding
+            for pool in pools
+        },
+        {c.id: at for leaf in holding for c in leaf.candidates if (at := settles_at(c.id)) > now},
+    )
+
+
+def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node, max_steps: int) -> Problem:
+    """What the node's other pools have for claims of kube-scheduler. Raises :class:`NodeError`."""
+    node_pools = state.pool_cache.node_pools(node)
+    if any(node_pool.pool.state is PoolState.UNFENCED for node_pool in node_pools):
+        pools = (for_scheduler(node_pool.pool) for node_pool in node_pools)
+        node_pools = pools_on_node(pools, node.name, node.labels)
+    requests = _Candidates(state, node_pools, False).requests(claims)
+    return Problem(claims, requests, max_steps, pack=False, keys={}, unsettled={})
+
+
+@dataclass(frozen=True, slots=True)
+class _Candidates:
+    """Collects the devices of affinity pools, or of all others."""
+
+    state: ClusterState
+    node_pools: Sequence[NodePool]
+    affinity: bool
+
+    def requests(self, claims: Sequence[Claim]) -> Requests:
+        return tuple(
+            tuple(
+                tuple(self._leaf(index, claim, name, spec) for name, spec in request.alternatives())
+                for request in claim.requests
+            )
+            for index, claim in enumerate(claims)
+        )
+
+    def _leaf(self, index: int, claim: Claim, name: str, spec: RequestSpec) -> Leaf:
+        device_class = self.state.classes.get(spec.device_class)
+        if device_class is None:
+            raise NodeError(f"DeviceClass {spec.device_class} does not exist")
+        every = spec.mode == "All"
+        if every:
+            candidates = tuple(self._all(f"claim {claim.meta.name}, request {name}", spec, device_class))
+        else:
+            candidates = tuple(
+                candidate
+                for node_pool in self.node_pools
+                if spec.admin or node_pool.pool.affinity == self.affinity
+                for candidate in self.state.device_index.candidates(node_pool, device_class, spec)
+            )
+        count = len(candidates) if every else spec.count
+        return Leaf(index, name, spec, device_class, candidates, every, count)
+
+    def _all(self, where: str, spec: RequestSpec, device_class: DeviceClass) -> Iterable[Candidate]:
+        matches = self.state.device_index.matches(device_class, spec)
+        for node_pool in self.node_pools:
+            pool = node_pool.pool
+            # kube-scheduler gives up on any incomplete or invalid pool, of whatever driver.
+            if not pool.usable and (pool.state not in _ONLY_WITHHELD or matches.could_use(pool)):
+                raise NodeError(
+                    Cause.ALL_OF_UNUSABLE(
+                        where=where, driver=pool.driver, pool=pool.name, problem=pool.message
+                    )
+                )
+        for node_pool in self.node_pools:
+            for candidate in self.state.device_index.candidates(node_pool, device_class, spec):
+                if candidate.error:
+                    raise NodeError(candidate.error)
+                device = candidate.entry.device
+                try:
+                    demand = capacity.demand(spec.capacity, device.capacity)
+                except CapacityError as error:
+                    raise NodeError(f"{where}: {error}") from None
+                # Static capacity only: what is used up stays in "all" and makes the request fail.
+                if demand.problem or capacity.fits(demand.amounts, device.capacity):
+                    continue
+                if not spec.admin and node_pool.pool.affinity != self.affinity:
+                    raise NodeError(
+                        f"{where} asks for all devices, and these are in fenced and stock pools together; "
+                        "split it into two claims"
+                    )
+                yield candidate

@@ -1,0 +1,112 @@
+"""Why no device of a node can be used: one reason for each device, and the most frequent one for the node."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+
+from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
+from sharing_affinity.allocator.capacity import CapacityError
+from sharing_affinity.api import Node
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import render
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
+from sharing_affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
+from sharing_affinity.locks import LockState
+from sharing_affinity.pools import REMEDIES, PoolState
+
+
+def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict:
+    """The verdict on a node whose device search found nothing."""
+    verdicts: dict[tuple[str, str, str], Finding] = {}
+    unmatched: Finding | None = None
+    for leaves in (leaves for claim in problem.requests for leaves in claim):
+        if unmatched is None and all(len(leaf.candidates) < max(leaf.count, 1) for leaf in leaves):
+            unmatched = _unusable_pool(state, node, leaves) or _unmatched(leaves[0])
+        for leaf in leaves:
+            for candidate in leaf.candidates:
+                if candidate.id not in verdicts:
+                    verdicts[candidate.id] = _reason(state, leaf, candidate, problem)
+    devices = tuple(DeviceVerdict(*device, reason) for device, reason in verdicts.items())
+    if unmatched is not None:
+        return NodeVerdict(node.name, unmatched, devices)
+    reasons = Counter(verdicts.values())
+    decisive = (reason for reason, _ in reasons.most_common() if reason.cause is not Cause.TOGETHER)
+    return NodeVerdict(node.name, next(decisive, Cause.TOGETHER()), devices)
+
+
+def _unmatched(leaf: Leaf) -> Finding:
+    present = len(leaf.candidates)
+    if not present:
+        return Cause.NO_MATCH(request=leaf.name)
+    return Cause.TOO_FEW(request=leaf.name, wanted=leaf.count, present=present)
+
+
+def _unusable_pool(state: ClusterState, node: Node, leaves: Iterable[Leaf]) -> Finding | None:
+    """Find a withheld pool of the node that one of these alternatives could use."""
+    wanted = [state.device_index.matches(leaf.device_class, leaf.spec) for leaf in leaves]
+    for node_pool in state.pool_cache.node_pools(node):
+        pool = node_pool.pool
+        if not pool.affinity or pool.usable or not any(matches.could_use(pool) for matches in wanted):
+            continue
+        if pool.state is PoolState.GATE_OFF:
+            return Cause.GATE_OFF(driver=pool.driver, pool=pool.name)
+        remedy = REMEDIES.get(pool.state, "correct the pool")
+        return Cause.NO_POOL(
+            driver=pool.driver, pool=pool.name, state=pool.state.value, problem=pool.message, remedy=remedy
+        )
+    return None
+
+
+def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem) -> Finding:
+    """The first check that the device fails."""
+    occupancy = state.ledger.occupancy(candidate.id)
+    device, admin = candidate.entry.device, leaf.spec.admin
+    if candidate.error:
+        return Cause.CANNOT_JUDGE(problem=candidate.error)
+    if not admin and (occupancy.dedicated or (occupancy.shared and not device.allow_multiple)):
+        return Cause.IN_USE()
+    try:
+        demand = capacity.demand(leaf.spec.capacity, device.capacity)
+    except CapacityError as error:
+        return Cause.CANNOT_JUDGE(problem=error)
+    if demand.problem:
+        return Cause.REQUEST_POLICY(problem=demand.problem)
+    # First what no other pod can change by its end.
+    if not admin and (never := capacity.fits(demand.amounts, device.capacity)):
+        return Cause.TOO_LARGE(capacity=never)
+    if candidate.pool.affinity and not admin:
+        reason = _affinity_reason(state, leaf, candidate, problem)
+        if reason is not None:
+            return reason
+    if not admin and (short := capacity.fits(demand.amounts, device.capacity, occupancy.consumed)):
+        return Cause.NO_CAPACITY(capacity=short)
+    for taint in candidate.entry.taints:
+        tolerated = any(t.tolerates(taint) for t in leaf.spec.tolerations)
+        if taint.blocks and not taint.is_fence and not tolerated:
+            return Cause.DEVICE_TAINT(taint=taint.key)
+    return Cause.TOGETHER()
+
+
+def _affinity_reason(
+    state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem
+) -> Finding | None:
+    extraction = problem.keys[candidate.pool.id, leaf.claim, leaf.name]
+    if isinstance(extraction, Unsatisfied):
+        return Cause.NO_KEYS(keys=", ".join(extraction.missing))
+    if isinstance(extraction, Withheld):
+        error = extraction.error
+        kind = error.kind if isinstance(error, SliceError) else "two values"
+        return Cause.WITHHELD(key=error.key, kind=kind)
+    if not isinstance(extraction, Extracted):
+        return Cause.CANNOT_JUDGE(problem=extraction.message)
+    occupancy = state.ledger.occupancy(candidate.id)
+    if occupancy.state is LockState.UNRECONSTRUCTABLE:
+        return Cause.UNKNOWN_LOCK()
+    if occupancy.state is LockState.LOCKED and occupancy.keys != extraction.keys:
+        differing = ", ".join(sorted({name for name, _ in {*occupancy.keys} ^ {*extraction.keys}}))
+        return Cause.LOCKED(keys=differing, values=f"claim has {render(extraction.keys)}")
+    if candidate.id in problem.unsettled:
+        return Cause.TAINTED_LATELY()
+    return None

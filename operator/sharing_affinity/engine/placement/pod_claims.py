@@ -1,0 +1,379 @@
+"""The claims of a pending pod: whether the operator has to allocate them, and their affinity keys.
+
+Each decision starts with :meth:`ClaimReader.open`. It returns the claims that need affinity pools, or why
+there is nothing to decide."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Claim, DeviceClass, Pod, RequestSpec
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.objects import DeviceConfig
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import Matches, NotReady, Signature, signature
+from sharing_affinity.engine.types import NotServed, PodKey, PoolId, Reason, Unplaced
+from sharing_affinity.extraction import (
+    ClaimError,
+    Extraction,
+    RequestKeys,
+    SliceError,
+    Unsatisfied,
+    Withheld,
+    in_scope_configs,
+)
+from sharing_affinity.nodes import label_names
+from sharing_affinity.pools import Pool
+
+_ANY: Final = RequestSpec("", (), "ExactCount", 1, False, (), {})
+
+
+class Alternative(NamedTuple):
+    """A request of ``PodClaims.ours[claim]``, or one of its alternatives, with the matching devices.
+
+    ``matches`` is empty if the DeviceClass does not exist."""
+
+    claim: int
+    name: str
+    spec: RequestSpec
+    device_class: DeviceClass | None
+    matches: tuple[Matches, ...]
+
+
+Alternatives = tuple[tuple[Alternative, ...], ...]
+"""The alternatives of each request, in order."""
+
+
+@dataclass(slots=True)
+class PodClaims:
+    """A pod with its claims: ``ours`` need affinity pools, kube-scheduler allocates ``others``.
+
+    ``alternatives`` are those of ``ours``."""
+
+    pod: Pod
+    ours: tuple[Claim, ...] = ()
+    others: tuple[Claim, ...] = ()
+    allocated: tuple[Claim, ...] = ()
+    alternatives: Alternatives = ()
+    keys: dict[tuple[str, int, int, str], Extraction] = field(default_factory=dict)
+    """By driver, id of the extractors (:mod:`pool_cache` has one object for equal ones), claim and
+    request."""
+
+    def holding(self) -> Iterator[Alternative]:
+        """The alternatives that lock devices: all but those with admin access."""
+        return (
+            alternative
+            for alternatives in self.alternatives
+            for alternative in alternatives
+            if not alternative.spec.admin
+        )
+
+
+class ClaimReader:
+    """Reads the claims of pods and their affinity keys."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+
+    def open(self, key: PodKey) -> PodClaims | NotServed | Unplaced:
+        """Return the pod with its claims, or why there is nothing to decide. Raises :class:`NotReady`."""
+        state = self._state
+        pod = state.pods.get(key)
+        if pod is None or pod.finished or pod.meta.deleting:
+            return NotServed(Reason.NOT_OURS, Cause.ENDED())
+        if pod.scheduler not in state.options.scheduler_names:
+            return NotServed(Reason.NOT_OURS, Cause.OTHER_SCHEDULER(scheduler=pod.scheduler))
+        claims: list[Claim] = []
+        for entry in pod.claims:
+            if entry.not_needed:
+                continue
+            if not entry.claim:
+                return NotServed(Reason.WAITING, Cause.NOT_GENERATED(template=entry.template))
+            claim = state.claims.get((pod.meta.namespace, entry.claim))
+            if claim is None or claim.meta.deleting:
+                return NotServed(Reason.WAITING, Cause.MISSING_CLAIM(claim=entry.claim))
+            if entry.generated and claim.owner_pod and claim.owner_pod != pod.meta.uid:
+                return NotServed(Reason.WAITING, Cause.FOREIGN_CLAIM(claim=entry.claim))
+            if claim not in claims:
+                claims.append(claim)
+        open_claims = [c for c in claims if state.allocation_of(c) is None]
+        if any(state.is_unsettled(c) for c in claims if c not in open_claims):
+            return NotServed(Reason.WAITING, Cause.UNSETTLED())
+        if state.pool_cache.stale:
+            raise NotReady(hints.RULES_APPLIED)
+        if pod.gates:
+            return NotServed(Reason.NOT_OURS, Cause.GATED(gate=pod.gates[0]))
+        if not open_claims:
+            extended = None if pod.node_name else self._extended_problem(pod)
+            if extended is not None:
+                return NotServed(Reason.UNSUPPORTED, extended)
+            return NotServed(Reason.NOT_OURS, Cause.ALLOCATED() if claims else Cause.WITHOUT_CLAIMS())
+        state.device_index.require(self.signatures(open_claims), pod.meta.namespace)
+        pod_claims = PodClaims(pod, allocated=tuple(c for c in claims if state.allocation_of(c) is not None))
+        problem = self._sort_claims(pod_claims, open_claims)
+        if problem is not None or pod_claims.ours:
+            unserved = self._unserved(pod)
+            if unserved is not None:
+                return NotServed(Reason.UNSUPPORTED, unserved)
+            unmatched = problem is None and self._unmatched(pod_claims.others)
+            if unmatched:
+                # The pod cannot run, whatever the operator allocates.
+                return Unplaced(Reason.NO_NODE, unmatched, hints=frozenset({hints.ORDINARY_POOLS}))
+            return problem if problem is not None else pod_claims
+        finding = self._unmatched(open_claims)
+        if finding is not None and finding.cause is Cause.NO_DEVICES:
+            return Unplaced(Reason.NO_NODE, finding)
+        return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
+
+    def unfenced(self, claims: Iterable[Claim]) -> Finding | None:
+        """Find a matching pool that kube-scheduler allocates from, although it has extractors."""
+        state = self._state
+        found = (
+            pool_id
+            for claim in claims
+            for ways in self._wishes(0, claim)
+            for way in ways
+            for matches in way.matches
+            for pool_id in matches.stock
+            if pool_id in matches.affinity
+            or (pool_id[0] in state.pool_cache.drivers and not state.pools[pool_id].extractors)
+        )
+        first = min(found, default=None)
+        return Cause.UNFENCED(driver=first[0], pool=first[1]) if first else None
+
+    def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
+        """Find a request that no device matches. Its driver may not have published any yet."""
+        state = self._state
+        empty = {pool.driver: pool for pool in state.pools.values() if pool.affinity and not pool.listed}
+        for claim in claims:
+            for request in claim.requests:
+                classes = [state.classes.get(spec.device_class) for _, spec in request.alternatives()]
+                if any(
+                    found.affinity or found.stock
+                    for (_, spec), known in zip(request.alternatives(), classes, strict=True)
+                    if known is not None
+                    for found in (state.device_index.matches(known, spec),)
+                ):
+                    continue
+                name = claim.meta.name
+                if not any(classes):
+                    device_class = request.alternatives()[0][1].device_class
+                    return Cause.MISSING_CLASS(claim=name, device_class=device_class)
+                for driver, pool in sorted(empty.items()):
+                    if any(known and state.device_index.may_match(known, driver) for known in classes):
+                        return Cause.NO_DEVICES(driver=driver, pool=pool.name, problem=pool.message)
+                return Cause.NOTHING_PUBLISHED(claim=name, request=request.name)
+        return None
+
+    def signatures(self, claims: Iterable[Claim]) -> Iterator[Signature]:
+        """The signatures of the requests of these claims."""
+        for claim in claims:
+            for request in claim.requests:
+                for _, spec in request.alternatives():
+                    device_class = self._state.classes.get(spec.device_class)
+                    if device_class is not None:
+                        yield signature(device_class, spec)
+
+    def _extended_problem(self, pod: Pod) -> Finding | None:
+        """Find an extended resource that stands for devices of affinity pools."""
+        state = self._state
+        for name in sorted(state.extended.keys() & pod.requests.keys()):
+            device_class = state.classes[state.extended[name]]
+            matches = state.device_index.matches(device_class, _ANY)
+            if matches.affinity and not matches.stock:
+                return Cause.EXTENDED_RESOURCE(resource=name, device_class=device_class.meta.name)
+        return None
+
+    def _unserved(self, pod: Pod) -> Finding | None:
+        """Why the operator does not allocate claims for this pod."""
+        if pod.node_name and not pod.scheduled:
+            return Cause.NODE_NAME()
+        if pod.group:
+            return Cause.POD_GROUP(group=pod.group)
+        return Cause.UNSUPPORTED_POD(field=pod.unsupported[0]) if pod.unsupported else None
+
+    def _sort_claims(self, pod_claims: PodClaims, claims: Sequence[Claim]) -> Unplaced | None:
+        """Sort the claims into those for affinity pools and others. Returns a problem with one of the
+        former."""
+        ours: list[Claim] = []
+        others: list[Claim] = []
+        wanted: list[tuple[Alternative, ...]] = []
+        for claim in claims:
+            alternatives = self._wishes(len(ours), claim)
+            fenced, stock, neither = _reach(claim, alternatives)
+            if not fenced:
+                others.append(claim)
+                continue
+            name = claim.meta.name
+            if claim.unsupported:
+                finding = Cause.UNSUPPORTED_CLAIM(claim=name, field=claim.unsupported[0])
+                return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
+            newer = _newer_class(alternatives)
+            if newer is not None:
+                names = {"device_class": newer.meta.name, "field": newer.unsupported[0]}
+                return Unplaced(Reason.UNSUPPORTED, Cause.UNSUPPORTED_CLASS(claim=name, **names))
+            unknown = _unknown_class(alternatives)
+            if unknown:
+                finding = Cause.MISSING_CLASS(claim=name, device_class=unknown)
+                return Unplaced(Reason.NO_NODE, finding, claim=name)
+            if stock and not neither:
+                if all(
+                    any(m.stock for alternative in ways for m in alternative.matches) for ways in alternatives
+                ):
+                    # Ordinary pools can serve the whole claim, so kube-scheduler allocates it.
+                    others.append(claim)
+                    continue
+                finding = Cause.MIXED_CLAIM(claim=name, managed=fenced[0], ordinary=stock[0])
+                return Unplaced(Reason.MIXED_CLAIM, finding, claim=name)
+            ours.append(claim)
+            wanted += alternatives
+        if sum(weight(config) for claim in ours for config in claim.configs) > self._state.extractions.room:
+            return Unplaced(Reason.UNSUPPORTED, Cause.LARGE_CONFIGS())
+        pod_claims.ours, pod_claims.others, pod_claims.alternatives = (
+            tuple(ours),
+            tuple(others),
+            tuple(wanted),
+        )
+        return None
+
+    def _wishes(self, index: int, claim: Claim) -> Alternatives:
+        return tuple(
+            tuple(self._wish(index, name, spec) for name, spec in request.alternatives())
+            for request in claim.requests
+        )
+
+    def _wish(self, index: int, name: str, spec: RequestSpec) -> Alternative:
+        device_class = self._state.classes.get(spec.device_class)
+        known = (self._state.device_index.matches(device_class, spec),) if device_class is not None else ()
+        return Alternative(index, name, spec, device_class, known)
+
+    def extractor_sets(self, alternative: Alternative) -> Iterator[tuple[Pool, Iterable[PoolId]]]:
+        """The matching pools by extractor set: one of them, and all of them."""
+        for pools in (pools for matches in alternative.matches for pools in matches.sets.values()):
+            yield self._state.pools[next(iter(pools))], pools
+
+    def outcome(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Awaited:
+        """Extract the keys of a request for a pool. :class:`Awaited`: an evaluation is queued."""
+        key = (pool.driver, id(pool.extractors), index, name)
+        found = pod_claims.keys.get(key)
+        if found is not None:
+            return found
+        configs = in_scope_configs(self._configs(pod_claims, index, name), pool.driver, name)
+        outcome = self._state.extractions.outcome(pool.extractors, configs)
+        if not isinstance(outcome, Awaited):
+            pod_claims.keys[key] = outcome
+            self._state.extractor_health.note(pod_claims.ours[index].meta.uid, name, pool, outcome)
+        return outcome
+
+    def _configs(self, pod_claims: PodClaims, index: int, name: str) -> tuple[DeviceConfig, ...]:
+        """The configs of the DeviceClass and of the claim, as in the allocation."""
+        claim = pod_claims.ours[index]
+        parent = name.partition("/")[0]
+        request = next(r for r in claim.requests if r.name == parent)
+        spec = dict(request.alternatives())[name]
+        device_class = self._state.classes.get(spec.device_class)
+        return (device_class.configs if device_class is not None else ()) + claim.configs
+
+    def claim_keys(self, pod_claims: PodClaims) -> Iterator[RequestKeys]:
+        """The affinity keys of each request, once for each extractor set."""
+        for alternative in pod_claims.holding():
+            for pool, _ in self.extractor_sets(alternative):
+                keys = self.keys_of(pod_claims, pool, alternative.claim, alternative.name)
+                yield RequestKeys(
+                    pod_claims.ours[alternative.claim].meta.name,
+                    alternative.name,
+                    pool.driver,
+                    pool.extractors,
+                    self._configs(pod_claims, alternative.claim, alternative.name),
+                    keys.error if isinstance(keys, Withheld) else keys,
+                )
+
+    def keys_of(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Withheld:
+        """As :meth:`outcome`. Keys that are not extracted yet count as missing."""
+        outcome = self.outcome(pod_claims, pool, index, name)
+        if self._state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
+            return Withheld(outcome)
+        return Unsatisfied(("(not extracted yet)",)) if isinstance(outcome, Awaited) else outcome
+
+
+def likeness(state: ClusterState, key: PodKey) -> Hashable:
+    """A value that is equal for pods that get the same answer: equal claims, and equal constraints on nodes.
+
+    A pod with a missing claim, an excluded node or a nomination is like no other.
+    """
+    pod = state.pods.get(key)
+    if pod is None or pod.node_name or pod.nominated_node or pod.unsupported or state.node_backoff.of(pod):
+        return key
+    wanted: list[Hashable] = []
+    for name in dict.fromkeys(entry.claim for entry in pod.claims if not entry.not_needed):
+        claim = state.claims.get((key[0], name)) if name else None
+        if claim is None or claim.meta.deleting or claim.unsupported:
+            return key
+        has_history = claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, key)
+        if state.allocation_of(claim) is not None or has_history:
+            wanted.append(claim.meta.uid)
+        else:
+            requests = tuple((r.name, tuple(map(_contents, r.alternatives()))) for r in claim.requests)
+            wanted.append((requests, claim.constraints, claim.configs))
+    # Most labels matter to no constraint, such as the index of a pod in a Job.
+    selected = label_names((*pod.pod_affinity, *pod.pod_anti_affinity)) | label_names(pod.spread)
+    selected |= state.usage.repelled_labels.keys()
+    return (
+        key[0], pod.scheduler, pod.priority, pod.preempts, pod.group, pod.tolerations, pod.node_affinity,
+        frozenset(pod.node_selector.items()), frozenset(pod.requests.items()), pod.host_ports, pod.volumes,
+        pod.pod_affinity, pod.pod_anti_affinity, pod.spread,
+        frozenset((name, value) for name, value in pod.labels.items() if name in selected), tuple(wanted),
+    )  # fmt: skip
+
+
+def _contents(alternative: tuple[str, RequestSpec]) -> Hashable:
+    name, spec = alternative
+    capacity = frozenset(spec.capacity.items())
+    return (
+        name,
+        spec.device_class,
+        spec.selectors,
+        spec.mode,
+        spec.count,
+        spec.admin,
+        spec.tolerations,
+        capacity,
+    )
+
+
+def _reach(claim: Claim, alternatives: Alternatives) -> tuple[list[str], list[str], list[str]]:
+    """Sort the requests by the pools that match: affinity pools, only ordinary pools, none.
+
+    Requests for admin access count only if there are no others."""
+    fenced: list[str] = []
+    stock: list[str] = []
+    neither: list[str] = []
+    named = [(request.name, ways) for request, ways in zip(claim.requests, alternatives, strict=True)]
+    holding = [entry for entry in named if not all(alternative.spec.admin for alternative in entry[1])]
+    for name, ways in holding or named:
+        found = [m for alternative in ways for m in alternative.matches]
+        if any(m.affinity for m in found):
+            fenced.append(name)
+        elif any(m.stock for m in found):
+            stock.append(name)
+        else:
+            neither.append(name)
+    return fenced, stock, neither
+
+
+def _newer_class(alternatives: Alternatives) -> DeviceClass | None:
+    """A DeviceClass with fields that this version does not support."""
+    classes = (alternative.device_class for ways in alternatives for alternative in ways)
+    return next((found for found in classes if found is not None and found.unsupported), None)
+
+
+def _unknown_class(alternatives: Alternatives) -> str:
+    """A missing DeviceClass that a request has no alternative to."""
+    for ways in alternatives:
+        if all(alternative.device_class is None for alternative in ways):
+            return ways[0].spec.device_class
+    return ""

@@ -1,0 +1,239 @@
+"""The state of the engine for people: the lock table, and the conditions of SharingAffinitySlices."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from sharing_affinity.api import Extractor, Quantity, names, quantity
+from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
+from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import (
+    DeviceLock,
+    DeviceState,
+    DriverStatus,
+    Holder,
+    MixedDevice,
+    PoolId,
+    PoolLocks,
+    SliceStatus,
+)
+from sharing_affinity.extraction import Failure
+from sharing_affinity.locks import Occupancy
+from sharing_affinity.pools import ExtractorSet, Pool, PoolState, describe
+
+
+def affinity_pools(state: ClusterState) -> tuple[PoolId, ...]:
+    wanted = {i for i, pool in state.pools.items() if pool.affinity}
+    return tuple(sorted(wanted | {i for i in state.ledger.pools() if i not in state.pools}))
+
+
+def lock_table(state: ClusterState, pools: Iterable[PoolId] | None) -> tuple[PoolLocks, ...]:
+    if pools is None:
+        wanted = set(affinity_pools(state))
+    else:
+        wanted = {
+            i for i in pools if (state.pools[i].affinity if i in state.pools else state.ledger.claims_in(i))
+        }
+    return tuple(_pool(state, pool_id) for pool_id in sorted(wanted))
+
+
+def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
+    pool = state.pools.get(pool_id)
+    listed = {d.name: d.device.capacity for d in pool.listed} if pool is not None else {}
+    held = {
+        device[2]
+        for uid in state.ledger.claims_in(pool_id)
+        for device in state.ledger.devices_of(uid)
+        if device[:2] == pool_id
+    }
+    here = [*listed, *sorted(held - set(listed))]
+    known = pool is not None and pool.complete
+    rows = tuple(
+        _device(
+            state,
+            (*pool_id, name),
+            known and name in listed,
+            {c: v.value for c, v in listed.get(name, {}).items()},
+        )
+        for name in here
+    )
+    if pool is None:
+        message = "no slice of it is there, and its holders keep their devices; it comes back with its driver"
+        return PoolLocks(*pool_id, 0, "", False, GONE, message, (), rows)
+    usable, reason, message = pool.usable, pool.state.value, describe(pool)
+    if usable and not (extractors := _accept(state, pool.extractors)).accepted:
+        usable, reason, message = False, extractors.reason.value, extractors.message
+    return PoolLocks(
+        *pool_id,
+        generation=pool.generation,
+        node=pool.node_name,
+        status=usable,
+        reason=reason,
+        message=message,
+        extractors=tuple((e.name, e.expression) for e in pool.extractors),
+        devices=rows,
+    )
+
+
+def _device(
+    cluster: ClusterState, device: tuple[str, str, str], known: bool, totals: dict[str, Quantity]
+) -> DeviceLock:
+    occupancy = cluster.ledger.occupancy(device)
+    state, reason = DeviceState(occupancy.state.value), occupancy.doubt
+    if not known and occupancy.holds:
+        state, reason = DeviceState.UNKNOWN, "its pool is not complete; what it holds stays held"
+    rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else occupancy.keys
+    holders = tuple(
+        Holder(
+            hold.namespace,
+            hold.claim,
+            hold.uid,
+            hold.request,
+            hold.share_id,
+            hold.keys,
+            tuple((name, str(amount)) for name, amount in sorted(hold.consumed.items())),
+            hold.uid in cluster.assumed,
+        )
+        for hold in sorted(
+            occupancy.holds,
+            key=lambda h: (h.keys == rightful, h.namespace, h.claim, h.uid, h.request, h.share_id),
+        )
+    )
+    return DeviceLock(
+        device=device[2],
+        state=state,
+        keys=occupancy.keys if state is DeviceState.LOCKED else (),
+        holders=holders,
+        capacity=_capacity(occupancy, totals),
+        reason=reason,
+    )
+
+
+def _capacity(occupancy: Occupancy, totals: dict[str, Quantity]) -> tuple[tuple[str, str, str], ...]:
+    return tuple(
+        (name, str(occupancy.consumed.get(name, quantity.ZERO)), str(total))
+        for name, total in sorted(totals.items())
+    )
+
+
+def slices_of(state: ClusterState, extractors: Collection[ExtractorSet]) -> frozenset[str]:
+    """The SharingAffinitySlices of pools with these extractors."""
+    if not extractors:
+        return frozenset()
+    metadata = state.pool_cache.metadata.items()
+    return frozenset(
+        n for n, m in metadata if (m.driver, state.pools[(m.driver, m.pool)].extractors) in extractors
+    )
+
+
+class _Acceptance(NamedTuple):
+    """Whether extractors can be used: the condition Accepted, the estimated cost, and the key that does not
+    compile."""
+
+    accepted: bool
+    reason: SliceReason
+    message: str
+    cost: int | None
+    broken: str = ""
+
+
+def _accept(state: ClusterState, extractors: Iterable[Extractor]) -> _Acceptance:
+    total = 0
+    for extractor in extractors:
+        cost = state.pool_cache.estimate(extractor.expression)
+        if cost is None:
+            problem = state.extractions.evaluator.problem(extractor.expression)
+            message = f"the expression of key {extractor.name} does not compile: {problem}"
+            return _Acceptance(False, SliceReason.DOES_NOT_COMPILE, message, None, extractor.name)
+        total += cost
+    if total > names.POOL_COST_BUDGET:
+        message = f"its expressions may cost {total}, over the budget of {names.POOL_COST_BUDGET}"
+        return _Acceptance(False, SliceReason.TOO_EXPENSIVE, message, total)
+    return _Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
+
+
+def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]:
+    mixed = mixed_devices(state) if state.pool_cache.drivers else ()
+    return tuple(_driver(state, name, now, mixed) for name in sorted(state.pool_cache.drivers))
+
+
+def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDevice]) -> DriverStatus:
+    declared = state.pool_cache.drivers[name]
+    accepted = _accept(state, declared.extractors)
+    pools = state.pool_cache.published_by(name)
+    devices = sum(len(pool.listed) for pool in pools)
+    # All of them have the same extractors.
+    declared_pool = next((pool for pool in pools if pool.declared), None)
+    rule = state.pool_cache.rules.get(names.fence_rule(name))
+    covers = rule is not None and rule.fences(name, "", "")
+    return DriverStatus(
+        name=name,
+        uid=declared.meta.uid,
+        generation=declared.generation,
+        accepted=accepted.accepted,
+        accepted_reason=accepted.reason,
+        accepted_message=accepted.message,
+        failures=(state.extractor_health.failures(declared_pool) or ()) if declared_pool else (),
+        fenced=covers or (devices > 0 and all(d.fenced for pool in pools for d in pool.listed)),
+        settling=covers and state.pool_cache.rule_settles_at(name) > now,
+        pools=len(pools),
+        devices=devices,
+        # On nodes without devices, drivers publish empty pools.
+        withheld=tuple(
+            (p.name, p.state.value, describe(p))
+            for p in pools
+            if p.state is not PoolState.JOINED and (p.listed or not p.complete)
+        ),
+        overridden=tuple(pool.name for pool in pools if pool.affinity and not pool.declared),
+        mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
+        always_failing=declared_pool is not None and _always_fails(state, declared_pool, pools),
+    )
+
+
+def _always_fails(state: ClusterState, declared: Pool, pools: Iterable[Pool]) -> bool:
+    """Whether the extractors are at fault, and not just the config of one claim."""
+    if not state.extractor_health.failures(declared) or state.extractor_health.has_worked(declared):
+        return False
+    devices = ((*pool.id, device.name) for pool in pools if pool.declared for device in pool.listed)
+    return all(hold.keys is None for device in devices for hold in state.ledger.occupancy(device).holds)
+
+
+def slice_status(state: ClusterState, name: str) -> SliceStatus | None:
+    meta = state.pool_cache.metadata.get(name)
+    if meta is None:
+        return None
+    accepted, reason, message, known, broken = _accept(state, meta.extractors)
+    failures: tuple[Failure, ...] | None = ((broken, "does not compile"),) if broken else None
+    pool = state.pools[(meta.driver, meta.pool)]
+    if meta.generation < pool.generation:
+        return SliceStatus(accepted, reason, message, False, OBSOLETE, describe(pool), known, failures=())
+    joined = pool.state is PoolState.JOINED
+    text = describe(pool) or "the pool is complete, valid and fenced"
+    found = state.extractor_health.failures(pool)
+    if failures is None and found is not None:
+        keys = {extractor.name for extractor in meta.extractors}
+        failures = tuple(failure for failure in found if failure[0] in keys)
+    return SliceStatus(accepted, reason, message, joined, pool.state.value, text, known, failures)
+
+
+def fingerprint(state: ClusterState) -> object:
+    holders = tuple(
+        (device, tuple(sorted(_hold_facts(occupancy), key=str)), occupancy.state.value, occupancy.keys)
+        for device in sorted(state.ledger.devices())
+        for occupancy in (state.ledger.occupancy(device),)
+    )
+    pools = tuple(_pool_facts(pool) for _, pool in sorted(state.pools.items()))
+    return (holders, pools, tuple(sorted(state.usage.placements().items())), state.pending.keys())
+
+
+def _hold_facts(occupancy: Occupancy) -> list[object]:
+    return [
+        (h.uid, h.request, h.share_id, h.keys, tuple(sorted((n, str(a)) for n, a in h.consumed.items())))
+        for h in occupancy.holds
+    ]
+
+
+def _pool_facts(pool: Pool) -> object:
+    return (pool.id, pool.generation, pool.state.value, pool.message, pool.extractors, len(pool.devices))

@@ -1,0 +1,61 @@
+"""Finds devices whose holders have different keys: the one thing that must not happen.
+
+The operator never causes this, but another allocator can. Only stored allocations with known keys are proof.
+The record of a lost write holds a device as well, but may be left over from a pod that has ended.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from sharing_affinity.api import KeyMap
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import MixedDevice, Notice
+from sharing_affinity.locks import DeviceId, Hold, LockState, Occupancy
+
+
+def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold]]:
+    """Group the holders of a device by their keys. The first group is the rightful one, all others are odd.
+
+    The rightful group is the one that the operator allocated, or else the largest, or else the oldest.
+    """
+    groups: dict[KeyMap, list[Hold]] = defaultdict(list)
+    ours: set[KeyMap] = set()
+    since: dict[KeyMap, str] = {}
+    for hold in sorted(occupancy.holds, key=lambda hold: (hold.namespace, hold.claim)):
+        claim = state.claims.get((hold.namespace, hold.claim))
+        if hold.keys is None or claim is None or (allocation := claim.allocation) is None:
+            continue
+        groups[hold.keys].append(hold)
+        since[hold.keys] = min(allocation.timestamp, since.get(hold.keys, allocation.timestamp))
+        if claim.record is not None and allocation.fits(claim.record):
+            ours.add(hold.keys)
+    order = sorted(groups, key=lambda keys: (keys not in ours, -len(groups[keys]), since[keys], keys))
+    return {keys: groups[keys] for keys in order}
+
+
+def mixed_devices(state: ClusterState) -> tuple[MixedDevice, ...]:
+    """Find all such devices, sorted by driver, pool and name."""
+    found = []
+    for device in state.ledger.devices():
+        occupancy = state.ledger.occupancy(device)
+        if occupancy.state is LockState.UNRECONSTRUCTABLE and len(groups := by_keys(state, occupancy)) > 1:
+            found.append(MixedDevice(*device, tuple(_notices(state, device, groups))))
+    return tuple(sorted(found, key=lambda mixed: (mixed.driver, mixed.pool, mixed.device)))
+
+
+def _notices(state: ClusterState, device: DeviceId, groups: dict[KeyMap, list[Hold]]) -> Iterator[Notice]:
+    """One notice for each pod, odd ones first. It names no value, and no claim but the pod's own."""
+    rightful, *odd = groups
+    differing = ", ".join(sorted({name for keys in odd for name, _ in {*keys} ^ {*rightful}}))
+    for keys in (*odd, rightful):
+        advice = "ask a cluster administrator to run `sharing-affinity locks`"
+        for hold in groups[keys]:
+            text = (
+                f"claim {hold.claim} shares device {'/'.join(device)} with claims that have other values of "
+                f"sharing affinity key {differing}; {advice if keys == rightful else 'delete this pod'}"
+            )
+            for pod in state.live_pods(state.claims[hold.namespace, hold.claim]):
+                yield Notice(NoticeReason.MIXED_KEYS, "Pod", *pod.key, text, pod.meta.uid)

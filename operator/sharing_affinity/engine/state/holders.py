@@ -1,0 +1,184 @@
+"""The claims that hold devices, with their affinity keys.
+
+A holder is a claim with an allocation, observed or assumed. Its keys are extracted from the configs of the
+allocation with the current extractors. The record on the claim has the keys at the time of the decision. If
+the two differ, the device is Unreconstructable: no new claim gets it until it is drained.
+
+An unallocated claim is a holder as well, while the write that its record announces may still succeed. Then
+devices and keys come from the record, and the capacity from the claim.
+
+If keys are not extracted yet, the lock of the device is unknown until they are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from sharing_affinity.allocator import capacity
+from sharing_affinity.api import (
+    Allocation,
+    AllocationResult,
+    Claim,
+    KeyMap,
+    Quantity,
+    Record,
+    RecordedResult,
+    RequestSpec,
+)
+from sharing_affinity.engine.queue.extraction_queue import Awaited, ExtractionQueue
+from sharing_affinity.engine.state.extractor_health import ExtractorHealth
+from sharing_affinity.engine.types import EXTRACTING, PoolId
+from sharing_affinity.extraction import (
+    ClaimError,
+    Extracted,
+    KeysChanged,
+    SliceError,
+    Unsatisfied,
+    holder_keys,
+    in_scope_configs,
+)
+from sharing_affinity.locks import DeviceId, Hold, Ledger
+from sharing_affinity.pools import Pool
+
+
+class _Holding(NamedTuple):
+    """A claim with its allocation. ``None``: the devices are those of the record."""
+
+    claim: Claim
+    allocation: Allocation | None
+    record: Record | None
+
+
+class Holders:
+    """Holders by claim UID. Methods return the devices whose holders or keys changed."""
+
+    def __init__(
+        self, pools: Mapping[PoolId, Pool], extractions: ExtractionQueue, health: ExtractorHealth
+    ) -> None:
+        self.ledger = Ledger()
+        self._pools = pools
+        self._extractions = extractions
+        self._health = health
+        self._holding: dict[str, _Holding] = {}
+        self._unextracted: dict[str, None] = {}
+
+    @property
+    def unextracted(self) -> int:
+        """Holders whose keys are still being extracted."""
+        return len(self._unextracted)
+
+    def hold(self, claim: Claim, allocation: Allocation, record: Record | None) -> frozenset[DeviceId]:
+        """The claim holds the devices of this allocation."""
+        uid = claim.meta.uid
+        self._holding[uid] = _Holding(claim, allocation, record)
+        return self.derive(uid)
+
+    def hold_recorded(self, claim: Claim, record: Record) -> frozenset[DeviceId]:
+        """The claim may still get the devices of its record."""
+        self._holding[claim.meta.uid] = _Holding(claim, None, record)
+        return self.derive(claim.meta.uid)
+
+    def drop(self, uid: str) -> frozenset[DeviceId]:
+        """The claim holds no device."""
+        self._holding.pop(uid, None)
+        self._unextracted.pop(uid, None)
+        return self.ledger.drop(uid)
+
+    def derive(self, uid: str) -> frozenset[DeviceId]:
+        """Derive a holder's keys again."""
+        holding = self._holding.get(uid)
+        if holding is None:
+            return self.ledger.drop(uid)
+        claim, allocation, record = holding
+        if allocation is None:
+            return self.ledger.place(uid, self._recorded(claim, record))
+        recorded: dict[tuple[str, ...], KeyMap] = {}
+        if record is not None and allocation.fits(record):
+            recorded = {r.identity: r.keys for r in record.results}
+        self._unextracted.pop(uid, None)
+        holds = []
+        for result in allocation.results:
+            if result.admin:
+                continue
+            keys, doubt = self._keys(uid, allocation, result, recorded.get(result.identity))
+            if doubt is EXTRACTING:
+                self._unextracted[uid] = None
+            hold = Hold(uid, *claim.key, result.request, result.share_id, result.consumed, keys, doubt)
+            holds.append(((result.driver, result.pool, result.device), hold))
+        return self.ledger.place(uid, holds)
+
+    def derive_unextracted(self) -> frozenset[DeviceId]:
+        """Derive the holders whose keys were not extracted yet."""
+        return frozenset(device for uid in tuple(self._unextracted) for device in self.derive(uid))
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._holding)
+
+    def _recorded(self, claim: Claim, record: Record | None) -> Iterator[tuple[DeviceId, Hold]]:
+        asked = _asked(claim)
+        for result in _holding_results(claim, record):
+            pool = self._pools.get((result.driver, result.pool))
+            spec = asked.get(result.request)
+            consumed = _demand(spec, pool, result.device) if spec is not None and result.share_id else {}
+            keys = result.keys if pool is None or pool.affinity else ()
+            hold = Hold(claim.meta.uid, *claim.key, result.request, result.share_id, consumed, keys)
+            yield (result.driver, result.pool, result.device), hold
+
+    def _keys(
+        self, uid: str, allocation: Allocation, result: AllocationResult, recorded: KeyMap | None
+    ) -> tuple[KeyMap | None, str]:
+        """The keys of an allocation result, or ``None`` and why they are unknown."""
+        pool = self._pools.get((result.driver, result.pool))
+        if pool is None or not pool.affinity:
+            return (), ""
+        if not pool.extractors and not pool.declared:
+            return None, "its pool has no extractors"
+        if allocation.unsupported:
+            return None, f"one of its claims uses {allocation.unsupported[0]}, unknown to this version"
+        configs = in_scope_configs(allocation.configs, result.driver, result.request)
+        outcome = self._extractions.outcome(pool.extractors, configs)
+        if isinstance(outcome, Awaited):
+            return None, EXTRACTING
+        if isinstance(outcome, SliceError):
+            self._health.note(uid, result.request, pool, outcome)
+        match holder_keys(outcome, recorded):
+            case Extracted(keys):
+                return keys, ""
+            case KeysChanged():
+                return None, "the pool's extractors changed since one of its claims was allocated"
+            case Unsatisfied(missing):
+                return None, f"one of its claims yields no value for {', '.join(missing)}"
+            case SliceError(key, kind):
+                return None, f"the extractor of key {key} fails on one of its claims ({kind})"
+            case ClaimError(key):
+                return None, f"one of its claims sets conflicting values for key {key}"
+
+
+def recorded_devices(claim: Claim, record: Record) -> Iterator[tuple[str, str, str, str]]:
+    """Driver, pool, device and share ID of all that a claim holds by its record."""
+    return ((r.driver, r.pool, r.device, r.share_id) for r in _holding_results(claim, record))
+
+
+def _holding_results(claim: Claim, record: Record | None) -> Iterator[RecordedResult]:
+    """The results of a record without those for admin access."""
+    asked = _asked(claim)
+    for result in record.results if record is not None else ():
+        spec = asked.get(result.request)
+        if spec is None or not spec.admin:
+            yield result
+
+
+def _asked(claim: Claim) -> dict[str, RequestSpec]:
+    return {name: spec for request in claim.requests for name, spec in request.alternatives()}
+
+
+def _demand(spec: RequestSpec, pool: Pool | None, name: str) -> Mapping[str, Quantity]:
+    """The capacity that a request consumes on a device."""
+    device = next((d.device for d in pool.listed if d.name == name), None) if pool is not None else None
+    if device is None:
+        return spec.capacity
+    try:
+        return capacity.demand(spec.capacity, device.capacity).amounts
+    except capacity.CapacityError:
+        return {name: total.value for name, total in device.capacity.items()}

@@ -1,0 +1,58 @@
+"""Finds the operator of a cluster for commands: whether one leads, and with which settings."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine import Options
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.kinds import LEASES
+from sharing_affinity.runtime.leader import leader_report
+from sharing_affinity.runtime.leader.leader_report import Leader
+
+_NAME: Final = "sharing-affinity-operator"
+_NAMESPACE: Final = "sharing-affinity-system"
+_BINDING: Final = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{_NAME}"
+
+
+async def find(client: Client, lease: str | None, *, quick: bool = False) -> Leader | None:
+    """Find the leader by the value of ``--lease``. ``None``: there is no Lease to read, or no right to."""
+    if lease == "":
+        return None
+    try:
+        return await leader_report.find(client, *await _locate(client, lease), quick=quick)
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return None
+
+
+async def options(client: Client) -> Options:
+    """Get the settings of the last leader without waiting, or the defaults."""
+    try:
+        raw = await snapshot.get(client, LEASES.item(*await _locate(client, None)))
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        raw = None
+    return (leader_report.decode(raw).options if raw else None) or Options()
+
+
+def outage(leader: Leader | None) -> Finding | None:
+    """Say why no claim is allocated now, if this is known."""
+    if leader is None or (leader.leads and not leader.obstacles):
+        return None
+    if not leader.leads:
+        return Cause.NO_LEADER()
+    return Cause.LEADER_BLOCKED(leader=leader.identity, problem="; ".join(leader.obstacles))
+
+
+async def _locate(client: Client, lease: str | None) -> tuple[str, str]:
+    """Find namespace and name of the Lease. A search by name would also find a Lease that a tenant made."""
+    if lease:
+        namespace, _, name = lease.partition("/")
+        return namespace, name
+    subjects = (await snapshot.get(client, _BINDING) or {}).get("subjects") or ()
+    return next((s["namespace"] for s in subjects if s["kind"] == "ServiceAccount"), _NAMESPACE), _NAME

@@ -1,0 +1,71 @@
+"""The affinity keys of claims in files, with the extractors in files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
+
+from sharing_affinity.api import (
+    Claim,
+    Extractor,
+    MetadataSlice,
+    names,
+    parse_affinity_driver,
+    parse_claim,
+    parse_class,
+    parse_metadata_slice,
+)
+from sharing_affinity.extraction import CelEvaluator, RequestKeys, extract, in_scope_configs
+from sharing_affinity.manifests.documents import Document, located
+
+CLAIM_KINDS: Final = ("ResourceClaim", "ResourceClaimTemplate")
+EXTRACTOR_KINDS: Final = (names.SLICE_KIND, names.DRIVER_KIND)
+
+
+def requests(
+    documents: Iterable[Document], slices: Iterable[MetadataSlice], expression: str | None = None
+) -> Iterator[tuple[Document, RequestKeys]]:
+    """Every request with the extractors of each driver. ``expression`` replaces them by one extractor."""
+    evaluator = CelEvaluator()
+    every = list(documents)
+    classes = {
+        d.raw["metadata"]["name"]: located(d, parse_class) for d in every if d.raw["kind"] == "DeviceClass"
+    }
+    pools: dict[tuple[str, str], set[Extractor]] = {}
+    for metadata in slices:
+        pools.setdefault((metadata.driver, metadata.pool), set()).update(metadata.extractors)
+    published = {(driver, _ordered(extractors)) for (driver, _), extractors in pools.items()}
+    for document in every:
+        if document.raw["kind"] not in CLAIM_KINDS:
+            continue
+        claim = located(document, parse)
+        one = (Extractor("expression", expression or ""),)
+        sets = published or {(config.driver, one) for config in claim.configs}
+        for name, spec in (way for request in claim.requests for way in request.alternatives()):
+            device_class = classes.get(spec.device_class)
+            configs = (device_class.configs if device_class else ()) + claim.configs
+            for driver, extractors in sorted(sets, key=str):
+                keys = extract(extractors, in_scope_configs(configs, driver, name), evaluator)
+                yield document, RequestKeys(claim.meta.name, name, driver, extractors, configs, keys)
+
+
+def _ordered(extractors: Iterable[Extractor]) -> tuple[Extractor, ...]:
+    return tuple(sorted(extractors, key=lambda extractor: extractor.name))
+
+
+def parse_extractors(raw: Mapping[str, Any]) -> MetadataSlice:
+    """A SharingAffinitySlice, or a SharingAffinityDriver as the slice of a pool without a name."""
+    if raw["kind"] == names.SLICE_KIND:
+        return parse_metadata_slice(raw)
+    found = parse_affinity_driver(raw)
+    return MetadataSlice(found.meta, found.meta.name, "", 0, 0, found.extractors, found.unsupported)
+
+
+def parse(raw: Mapping[str, Any]) -> Claim:
+    """A claim, or the claim that a template describes."""
+    template = raw["kind"] == "ResourceClaimTemplate"
+    spec = (raw.get("spec") or {}).get("spec") if template else raw.get("spec")
+    metadata = {"namespace": "default", "uid": "-", **(raw.get("metadata") or {})}
+    return parse_claim(
+        {"apiVersion": raw.get("apiVersion"), "kind": "ResourceClaim", "metadata": metadata, "spec": spec}
+    )

@@ -1,0 +1,366 @@
+"""Requests to one API server: raw JSON over plain aiohttp.
+
+The official package logs in, but does not send these requests: it encodes bodies itself, and a claim must be
+written byte for byte as Go would write it.
+
+Every request has a deadline. Callers have to handle two errors differently:
+
+* `ApiError`: the server answered. 4xx means that nothing was changed.
+* `NoAnswerError`: there was no answer, or a 5xx. The outcome of a write is *unknown*, unless
+  `NoAnswerError.sent` is false.
+
+`RestoredError` is for callers that remember earlier answers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import ssl
+import time
+from collections.abc import AsyncGenerator, AsyncIterator, Mapping
+from dataclasses import dataclass, field
+from email.utils import mktime_tz, parsedate_tz
+from typing import Any, Final
+
+import aiohttp
+
+from sharing_affinity import kubeconfig as kubeconfig_file
+from sharing_affinity.api.decoding import decode
+from sharing_affinity.kubeconfig import AccessError as AccessError
+from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
+
+MERGE_PATCH: Final = "application/merge-patch+json"
+JSON: Final = "application/json"
+APPLY: Final = "application/apply-patch+yaml"
+
+#: If the connection is cut, aiohttp repeats these requests by itself.
+_REPEATED: Final = frozenset({"PUT", "DELETE"})
+
+
+class ApiError(Exception):
+    """The server answered with an error.
+
+    ``status`` is the HTTP code. ``reason``, ``message`` and ``causes`` are those of the Status object.
+    ``retry_after`` is in seconds, or None.
+    """
+
+    def __init__(
+        self,
+        status: int,
+        reason: str,
+        message: str,
+        causes: tuple[str, ...] = (),
+        retry_after: float | None = None,
+    ) -> None:
+        super().__init__(f"{status} {reason}: {message}" if reason else f"{status}: {message}")
+        self.status, self.reason, self.message = status, reason, message
+        self.causes, self.retry_after = causes, retry_after
+
+
+class NoAnswerError(Exception):
+    """There was no usable answer. ``sent`` is false if the request certainly never reached a server."""
+
+    def __init__(self, problem: str, *, sent: bool = True) -> None:
+        super().__init__(problem)
+        self.sent = sent
+
+
+class RestoredError(Exception):
+    """The API server went back to an earlier state. Everything that was read from it may be wrong."""
+
+    def __init__(self, sign: str) -> None:
+        super().__init__(
+            f"the API server went back to an earlier state, as after an etcd restore: {sign}. "
+            "This process has to restart and read everything again"
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    """The credentials of a kubeconfig or a pod."""
+
+    found: kubeconfig_file.Credentials
+    ssl: ssl.SSLContext | None = None
+    proxy: str | None = field(default=None, repr=False)
+
+
+class Login:
+    """Finds credentials, and reads them again after a while and whenever the server answers 401.
+
+    In a cluster, the kubelet rewrites the token file of the ServiceAccount. A kubeconfig may name a token
+    file or a credential plugin.
+    """
+
+    def __init__(self, kubeconfig: str | None = None, context: str | None = None) -> None:
+        self.kubeconfig, self.context = kubeconfig, context
+        self._current: Credentials | None = None
+        self._read_at = 0.0
+        self._lock = asyncio.Lock()
+        self._finding: asyncio.Task[kubeconfig_file.Credentials] | None = None
+
+    async def namespace(self) -> str:
+        """The namespace of the kubeconfig's context, or of the pod. Raises `AccessError`."""
+        return (await self.credentials()).found.namespace
+
+    async def credentials(self, *, rejected: Credentials | None = None) -> Credentials:
+        """The current credentials. ``rejected`` are credentials that the server refused; they are replaced at
+        once."""
+        async with self._lock:
+            current = self._current
+            if (
+                current is None
+                or rejected is current
+                or time.monotonic() - self._read_at > current.found.lifetime
+            ):
+                try:
+                    current = self._current = await self._read(current)
+                except AccessError:
+                    if current is None:
+                        raise
+                self._read_at = time.monotonic()
+            return current
+
+    async def _read(self, before: Credentials | None) -> Credentials:
+        # In a thread, because a credential plugin may be slow. It outlasts the deadline of a request, and the
+        # next request takes its result.
+        if self._finding is None:
+            self._finding = asyncio.create_task(
+                asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context)
+            )
+        await asyncio.wait([self._finding])
+        finished, self._finding = self._finding, None
+        found = finished.result()
+        if before is not None and found.tls == before.found.tls:
+            # The connection pool is kept by SSL context.
+            context = before.ssl
+        else:
+            context = None if found.tls is None else found.tls.context()
+        return Credentials(found, context, found.proxy or None)
+
+
+class Client:
+    """Requests to one API server. Use one instance per event loop, and end it with `close`."""
+
+    def __init__(self, login: Login, *, user_agent: str = "sharing-affinity", timeout: float = 30.0) -> None:
+        self.login = login
+        self.timeout = timeout
+        self._headers = {"User-Agent": user_agent, "Accept": JSON}
+        self._sessions: dict[str | None, aiohttp.ClientSession] = {}
+        self._date = ""
+
+    @property
+    def server_time(self) -> float:
+        """The server's clock in its last answer, in whole seconds since the epoch, or 0."""
+        date = parsedate_tz(self._date)
+        return 0.0 if date is None else float(mktime_tz(date))
+
+    async def __aenter__(self) -> Client:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Close all connections."""
+        while self._sessions:
+            await self._sessions.popitem()[1].close()
+
+    def _open(self, proxy: str | None) -> aiohttp.ClientSession:
+        if proxy not in self._sessions:
+            self._sessions[proxy] = open_session(proxy, self._headers)
+        return self._sessions[proxy]
+
+    async def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        params: Mapping[str, str] | None = None,
+        body: Any = None,
+        content_type: str = JSON,
+        within: float | None = None,
+    ) -> Any:
+        """Send a request with JSON in ``body`` and return the decoded answer.
+
+        ``within`` is the deadline in seconds, including the time to connect. Raises `ApiError` and
+        `NoAnswerError`. After a 401 the request is repeated once with new credentials.
+        """
+        data = None if body is None else _encode(method, path, body)
+        text = await self.exchange(
+            method, path, data, params=params, content_type=content_type, within=within
+        )
+        try:
+            return decode(text) if text else None
+        except ValueError as error:
+            raise NoAnswerError(f"{method} {path}: the answer is not JSON: {error}") from error
+
+    async def exchange(
+        self,
+        method: str,
+        path: str,
+        data: bytes | None = None,
+        *,
+        params: Mapping[str, str] | None = None,
+        content_type: str = JSON,
+        accept: str = "",
+        within: float | None = None,
+    ) -> bytes:
+        """Like `request`, with bytes as body and answer."""
+        limit = self.timeout if within is None else within
+        if limit <= 0:
+            raise NoAnswerError("no time left for the request", sent=False)
+        try:
+            async with asyncio.timeout(limit):
+                credentials = await self.login.credentials()
+                for last in (False, True):
+                    async with self._send(
+                        method, path, params, data, content_type, credentials, limit, accept=accept
+                    ) as response:
+                        text: bytes = await response.read()
+                    self._date = response.headers.get("Date", "")
+                    if response.status == 401 and not last:
+                        credentials = await self.login.credentials(rejected=credentials)
+                        continue
+                    break
+        except TimeoutError as error:
+            raise NoAnswerError(f"{method} {path}: no answer in {limit:.1f} s") from error
+        except UnreachableError as error:
+            # This attempt could not connect, but an earlier one may have been received.
+            raise NoAnswerError(str(error), sent=method in _REPEATED) from error
+        except (aiohttp.ClientError, OSError, ssl.SSLError) as error:
+            raise NoAnswerError(f"{method} {path}: {type(error).__name__}: {error}") from error
+        if response.status >= 300:
+            raise _error(method, path, response.status, text, response.headers.get("Retry-After"))
+        return text
+
+    def _send(
+        self,
+        method: str,
+        path: str,
+        params: Mapping[str, str] | None,
+        data: bytes | None,
+        content_type: str,
+        credentials: Credentials,
+        connect: float,
+        read: float | None = None,
+        accept: str = "",
+    ) -> Any:
+        found = credentials.found
+        headers = {"Content-Type": content_type} if data is not None else {}
+        if accept:
+            headers["Accept"] = accept
+        return self._open(credentials.proxy).request(
+            method,
+            found.server + path,
+            params=params,
+            data=data,
+            headers=[*headers.items(), *found.headers],
+            ssl=True if credentials.ssl is None else credentials.ssl,
+            allow_redirects=False,
+            timeout=aiohttp.ClientTimeout(total=None, connect=connect, sock_read=read),
+        )
+
+    async def watch(
+        self, path: str, params: Mapping[str, str], *, silence: float, connect: float = 15.0
+    ) -> AsyncGenerator[dict[str, Any] | None, None]:
+        """Yield the events of a watch in order, until the server ends it.
+
+        Yields None when the server has accepted the watch, then ``{"type": ..., "object": ...}``. After
+        ``silence`` seconds without a byte the connection counts as dead. Raises `ApiError` and
+        `NoAnswerError`.
+        """
+        try:
+            async with asyncio.timeout(connect) as opening:
+                credentials = await self.login.credentials()
+                for last in (False, True):
+                    manager = self._send("GET", path, params, None, JSON, credentials, connect, silence)
+                    response = await manager.__aenter__()
+                    if response.status == 401 and not last:
+                        await manager.__aexit__(None, None, None)
+                        credentials = await self.login.credentials(rejected=credentials)
+                        continue
+                    break
+                opening.reschedule(None)
+        except TimeoutError as error:
+            raise NoAnswerError(f"watch {path}: no answer in {connect:.0f} s") from error
+        except UnreachableError as error:
+            raise NoAnswerError(str(error), sent=False) from error
+        except (aiohttp.ClientError, OSError) as error:
+            raise NoAnswerError(f"watch {path}: {type(error).__name__}: {error}") from error
+        try:
+            if response.status != 200:
+                async with asyncio.timeout(connect):
+                    text = await response.read()
+                raise _error("watch", path, response.status, text, response.headers.get("Retry-After"))
+            yield None
+            async for line in _lines(response.content):
+                yield decode(line)
+        except TimeoutError as error:
+            raise NoAnswerError(f"watch {path}: silent for {silence:.0f} s") from error
+        except ValueError as error:
+            raise NoAnswerError(f"watch {path}: a line that is not JSON: {error}") from error
+        except (aiohttp.ClientError, OSError) as error:
+            raise NoAnswerError(f"watch {path}: {type(error).__name__}: {error}") from error
+        finally:
+            # The connection still has unread data, so it cannot be used again.
+            response.close()
+
+
+def _encode(method: str, path: str, body: Any) -> bytes:
+    """Encode JSON as Go does: sorted keys, no spaces, some characters escaped.
+
+    The API server stores the opaque parameters of an allocation as the bytes that were sent. If Go would
+    encode them differently, it refuses every later patch of the claim's status, for example the driver's
+    ``status.devices``.
+    """
+    try:
+        # Python reads 1e400 as infinity, which JSON cannot contain.
+        text = json.dumps(body, ensure_ascii=False, allow_nan=False, separators=(",", ":"), sort_keys=True)
+        for character in "&<>\u2028\u2029":  # they occur within strings only
+            text = text.replace(character, f"\\u{ord(character):04x}")
+        return text.encode()
+    except (ValueError, RecursionError) as error:
+        raise ApiError(400, "BadRequest", f"{method} {path}: cannot be written as JSON: {error}") from error
+
+
+async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
+    # StreamReader.readline refuses lines over its buffer limit, and a ResourceSlice can have 1.5 MiB.
+    pending: list[bytes] = []
+    async for chunk in content.iter_any():
+        head, newline, rest = chunk.partition(b"\n")
+        if not newline:
+            pending.append(chunk)
+            continue
+        pending.append(head)
+        yield b"".join(pending)
+        *whole, tail = rest.split(b"\n")
+        for line in whole:
+            if line:
+                yield line
+        pending = [tail] if tail else []
+    # The rest is an incomplete object, which the resumed watch sends again.
+
+
+def _error(
+    method: str, path: str, status: int, text: bytes, retry_after: str | None
+) -> ApiError | NoAnswerError:
+    try:
+        body = json.loads(text)
+    except ValueError:
+        body = {}
+    if not isinstance(body, dict):
+        body = {}
+    message = str(body.get("message") or text[:200].decode("utf-8", "replace").strip() or "no message")
+    if status >= 500 and method not in ("GET", "watch"):
+        return NoAnswerError(f"{method} {path}: {status} {message}")
+    details = body.get("details") or {}
+    causes = tuple(str(cause.get("message", "")) for cause in details.get("causes") or ())
+    seconds: float | None = None
+    for candidate in (retry_after, details.get("retryAfterSeconds")):
+        try:
+            seconds = float(candidate)  # type: ignore[arg-type]
+            break
+        except (TypeError, ValueError):
+            continue
+    return ApiError(status, str(body.get("reason") or ""), message, causes, seconds)

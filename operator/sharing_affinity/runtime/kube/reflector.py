@@ -1,0 +1,452 @@
+"""Lists and watches one kind of objects, and delivers their changes in order.
+
+kopf and the official client are not used for this. kopf does not report objects that were deleted during a
+relist, so their allocations would stay. The official client encodes every object again, and loses the relist
+after a 410.
+
+`Known` is pure: it remembers names, uids and resourceVersions, and turns lists and watch events into changes.
+Deletions are derived; duplicate and late events are dropped. `Reflector` does the I/O and handles all errors:
+connections that are cut or silent, 410, 429, 5xx, 403, kinds that are not served, lines that are not JSON. It
+resumes from the last *delivered* resourceVersion, and lists again only if the server no longer has that
+version.
+
+Delivery is awaited, so a slow consumer slows down the connection instead of filling memory. `Reflector.age`
+is the time since the last data from the server, bookmarks included. During a list the watch does not count as
+synced, because half a list is not a consistent state.
+
+After an etcd restore, the server returns with an earlier state. A resumed watch does not show this; it is
+silent until the new resourceVersions pass the old ones. So whenever the server was away, everything is listed
+again. A list that contradicts earlier data is a `RestoredError`, which ends `Reflector.run`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import aclosing
+from dataclasses import dataclass
+from random import Random
+from typing import Any, Final
+
+import structlog
+
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.process.clock import elapsed
+from sharing_affinity.runtime.process.pacing import backoff
+
+PAGE: Final = 500
+
+log = structlog.get_logger("reflector")
+
+
+@dataclass(frozen=True, slots=True)
+class Upsert:
+    """An object was added or changed. ``raw`` is JSON with ``kind`` and ``apiVersion``."""
+
+    raw: dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Removal:
+    """An object was deleted, or no longer matches the selector."""
+
+    kind: str
+    namespace: str
+    name: str
+    uid: str
+
+
+@dataclass(frozen=True, slots=True)
+class ListBegun:
+    """A list begins. Until it ends, the state is not consistent."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListEnded:
+    """The list is complete. Its deletions came before."""
+
+
+Change = Upsert | Removal | ListBegun | ListEnded
+
+
+class Known:
+    """The delivered objects of one kind, and the changes that a list or event brings."""
+
+    __slots__ = ("_kind", "_objects", "_seen", "resource_version")
+
+    def __init__(self, kind: Kind) -> None:
+        self._kind = kind
+        self._objects: dict[tuple[str, str], tuple[str, int]] = {}
+        self._seen: set[tuple[str, str]] | None = None
+        #: The resourceVersion of this state; 0 before the first list.
+        self.resource_version = 0
+
+    def __len__(self) -> int:
+        return len(self._objects)
+
+    def begin(self) -> None:
+        """A list begins, or begins again."""
+        self._seen = set()
+
+    def page(self, items: list[dict[str, Any]]) -> list[Change]:
+        """The changes of one page of a list. Raises `RestoredError`."""
+        assert self._seen is not None
+        changes: list[Change] = []
+        for raw in items:
+            meta = raw["metadata"]
+            key = (meta.get("namespace", ""), meta["name"])
+            self._compare(key, meta["uid"], _version(meta["resourceVersion"]))
+            self._seen.add(key)
+            changes.extend(self._upsert(raw))
+        return changes
+
+    def end(self, resource_version: str) -> list[Change]:
+        """The deletions after a complete list. Raises `RestoredError`."""
+        assert self._seen is not None
+        if (version := _version(resource_version)) < self.resource_version:
+            before = self.resource_version
+            raise RestoredError(
+                f"the list of {self._kind.plural} has resourceVersion {version}, it had {before}"
+            )
+        changes: list[Change] = []
+        for key in [key for key in self._objects if key not in self._seen]:
+            uid, _ = self._objects.pop(key)
+            changes.append(Removal(self._kind.kind, *key, uid))
+        self._seen = None
+        self.resource_version = version
+        return changes
+
+    def _compare(self, key: tuple[str, str], uid: str, version: int) -> None:
+        """Everything up to the known resourceVersion was delivered, so an older object in the list must be
+        known."""
+        known = self._objects.get(key)
+        if known == (uid, version):
+            return
+        if version <= self.resource_version or (known is not None and version < known[1]):
+            was = "was not there" if known is None else f"had {known[1]}"
+            name = "/".join(filter(None, key))
+            raise RestoredError(f"{self._kind.kind} {name} has resourceVersion {version}, it {was}")
+
+    def event(self, event: dict[str, Any]) -> list[Change]:
+        """The changes of a watch event (ADDED, MODIFIED, DELETED, BOOKMARK)."""
+        raw = event["object"]
+        meta = raw["metadata"]
+        version = _version(meta["resourceVersion"])
+        changes: list[Change] = []
+        if event["type"] == "DELETED":
+            key = (meta.get("namespace", ""), meta["name"])
+            known = self._objects.get(key)
+            # A late deletion concerns an earlier object of this name.
+            if known is not None and known[0] == meta["uid"]:
+                del self._objects[key]
+                changes.append(Removal(self._kind.kind, *key, meta["uid"]))
+        elif event["type"] != "BOOKMARK":
+            changes = self._upsert(raw)
+        self.resource_version = max(self.resource_version, version)
+        return changes
+
+    def forget(self) -> list[Change]:
+        """The kind is not served any more, so all objects are deleted."""
+        self.resource_version = 0
+        self.begin()
+        return self.end("0")
+
+    def _upsert(self, raw: dict[str, Any]) -> list[Change]:
+        meta = raw["metadata"]
+        key = (meta.get("namespace", ""), meta["name"])
+        uid, version = meta["uid"], _version(meta["resourceVersion"])
+        known = self._objects.get(key)
+        changes: list[Change] = []
+        if known is not None:
+            if known[0] == uid:
+                if version <= known[1]:
+                    return []
+            elif version < known[1]:
+                return []
+            else:
+                changes.append(Removal(self._kind.kind, *key, known[0]))
+        self._objects[key] = (uid, version)
+        raw["kind"], raw["apiVersion"] = self._kind.kind, self._kind.group_version
+        changes.append(Upsert(raw))
+        return changes
+
+
+def _version(text: str) -> int:
+    # Since Kubernetes 1.35, resourceVersions of one resource are decimal numbers that can be compared.
+    return int(text) if text else 0
+
+
+@dataclass(slots=True)
+class FeedStatus:
+    """The state of a watch, for people and probes."""
+
+    synced: bool = False
+    served: bool = True
+    problem: str = "not read yet"
+    heard_at: float | None = None
+    #: When the last complete list was requested.
+    listed_from: float | None = None
+    lists: int = 0
+    watches: int = 0
+    events: int = 0
+
+
+class Reflector:
+    """Keeps one kind up to date while `run` runs.
+
+    ``deliver(kind, changes)`` is awaited with each batch of changes, in order. After ``silence`` seconds
+    without a byte a watch counts as dead; the server sends a bookmark about every minute. After
+    ``stale_after`` seconds without contact `fresh` is false.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        kind: Kind,
+        deliver: Callable[[Kind, list[Change]], Awaitable[None]],
+        *,
+        random: Random,
+        silence: float = 75.0,
+        stale_after: float = 100.0,
+        page: int = PAGE,
+        clock: Callable[[], float] = elapsed,
+    ) -> None:
+        self.kind = kind
+        self.known = Known(kind)
+        self.status = FeedStatus()
+        self.silence, self.stale_after = silence, stale_after
+        self._client, self._deliver, self._page = client, deliver, page
+        self._random, self._clock = random, clock
+        #: Everything up to this resourceVersion has been delivered.
+        self.delivered = 0
+        #: The server was away, and may have returned with an earlier state.
+        self._away = False
+        self._delivering = False
+        self._watching: asyncio.Future[None] | None = None
+        self._relist = asyncio.Event()
+        self._listed = asyncio.Condition()
+
+    @property
+    def synced(self) -> bool:
+        """Whether the last list is complete and delivered."""
+        return self.status.synced
+
+    def age(self) -> float:
+        """Seconds since the last data from the server; infinite before the first."""
+        return float("inf") if self.status.heard_at is None else self._clock() - self.status.heard_at
+
+    @property
+    def fresh(self) -> bool:
+        """Whether decisions may depend on this watch."""
+        return self.status.synced and self.age() <= self.stale_after
+
+    @property
+    def interrupted(self) -> bool:
+        """Whether contact was lost, and the state is not confirmed since."""
+        return not self.status.synced or bool(self.status.problem)
+
+    async def relist(self) -> None:
+        """List again, and return when the list is delivered.
+
+        Lists are consistent reads, so the consumer then knows everything that was stored before the call.
+        """
+        target = self.status.lists + 1
+        self.status.synced = False
+        self._relist.set()
+        if self._watching is not None and not self._delivering:
+            self._watching.cancel()
+        async with self._listed:
+            await self._listed.wait_for(lambda: self.status.lists >= target and not self._relist.is_set())
+
+    async def passed(self, resource_version: int, within: float) -> bool:
+        """Wait until everything up to ``resource_version`` is delivered. Returns false after a timeout."""
+        deadline = self._clock() + within
+        while self.delivered < resource_version:
+            if self._clock() >= deadline:
+                return False
+            await asyncio.sleep(0.05)
+        return True
+
+    async def run(self) -> None:
+        """List and watch until cancelled. Raises `RestoredError`."""
+        delays = self._fresh_backoff()
+        while True:
+            started, watches = self._clock(), self.status.watches
+            try:
+                if not self.status.synced or self._relist.is_set() or self._away:
+                    await self._list()
+                if await self._watched():
+                    continue
+            except ApiError as error:
+                if error.status == 410:
+                    self.status.synced = False
+                    log.info("relisting", kind=self.kind.kind, because=error.message)
+                elif error.status == 404 and self.kind.optional:
+                    await self._not_served()
+                    delays = self._fresh_backoff()
+                    await self._pause(60.0)
+                    continue
+                else:
+                    self._trouble(str(error))
+                    # The server is only busy, and was not away.
+                    self._away |= error.status != 429 and self.status.watches == watches
+                if error.retry_after is not None:
+                    await self._pause(min(error.retry_after, 30.0))
+                    continue
+            except NoAnswerError as error:
+                self._trouble(str(error))
+                # A watch from a later resourceVersion than the server's is silent, without bookmarks.
+                silent = self.age() > 0.9 * self.silence
+                self._away |= silent or self.status.watches == watches
+            else:
+                # The server ends every watch after some time. Nothing is wrong, and the next watch sends what
+                # happens meanwhile.
+                if self._clock() - started > 1.0:
+                    delays = self._fresh_backoff()
+                    continue
+            # Back off only if a watch fails at once.
+            if self._clock() - started > (1.0 if self.status.watches > watches else 10.0):
+                delays = self._fresh_backoff()
+            await self._pause(next(delays))
+
+    async def _watched(self) -> bool:
+        """Watch until the server ends the watch (false) or `relist` is called (true)."""
+        if self._relist.is_set():
+            return True
+        self._watching = asyncio.ensure_future(self._watch())
+        try:
+            await self._watching
+        except asyncio.CancelledError:
+            # Cancelled by `relist`, or from outside.
+            if not self._relist.is_set():
+                raise
+            current = asyncio.current_task()
+            if current is not None and current.cancelling():
+                raise
+        finally:
+            self._watching.cancel()
+            self._watching = None
+        return self._relist.is_set()
+
+    def _fresh_backoff(self) -> Iterator[float]:
+        return backoff(self._random, first=0.1, limit=15.0)
+
+    def _trouble(self, problem: str) -> None:
+        if problem != self.status.problem:
+            log.warning("feed interrupted", kind=self.kind.kind, problem=problem)
+        self.status.problem = problem
+
+    async def _pause(self, seconds: float) -> None:
+        # On Python 3.11, wait_for can swallow a cancellation that arrives with the event.
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._relist.wait()
+
+    async def _not_served(self) -> None:
+        if self.status.served:
+            log.info("kind is not served, taken as empty", kind=self.kind.kind, api=self.kind.group_version)
+        self._relist.clear()
+        await self._deliver(self.kind, [ListBegun(), *self.known.forget(), ListEnded()])
+        self.status.served, self.status.synced, self.status.problem = False, True, ""
+        # A list shows when the kind is served; a watch would only wait for events.
+        self._away = True
+        self._heard()
+        await self._list_done()
+
+    async def _list(self) -> None:
+        self._relist.clear()
+        params = {"limit": str(self._page)}
+        if self.kind.field_selector:
+            params["fieldSelector"] = self.kind.field_selector
+        begun = self._clock()
+        answer = await self._client.request("GET", self.kind.path, params=params)
+        # Until the server answers, the state is as complete as before.
+        self.status.synced = False
+        self.known.begin()
+        await self._deliver(self.kind, [ListBegun()])
+        page: asyncio.Future[Any] | None = None
+        try:
+            while True:
+                self._heard()
+                if more := answer["metadata"].get("continue"):
+                    # The server prepares the next page while this one is delivered.
+                    page = asyncio.ensure_future(
+                        self._client.request("GET", self.kind.path, params={**params, "continue": more})
+                    )
+                for changes in _slices(self.known.page(answer.get("items") or [])):
+                    await self._deliver(self.kind, changes)
+                    await asyncio.sleep(0)
+                if not more or page is None:
+                    break
+                answer = await page
+        finally:
+            if page is not None:
+                page.cancel()
+        gone = self.known.end(answer["metadata"]["resourceVersion"])
+        await self._deliver(self.kind, [*gone, ListEnded()])
+        self.delivered = self.known.resource_version
+        self.status.served, self.status.problem, self.status.listed_from = True, "", begun
+        self._away = False
+        if not self._relist.is_set():
+            self.status.synced = True
+        await self._list_done()
+
+    async def _list_done(self) -> None:
+        async with self._listed:
+            self.status.lists += 1
+            self._listed.notify_all()
+
+    async def _watch(self) -> None:
+        params = {
+            "watch": "1",
+            "allowWatchBookmarks": "true",
+            "resourceVersion": str(self.known.resource_version),
+            # With a random part, so that the watches of many clients do not end at the same time.
+            "timeoutSeconds": str(self._random.randint(300, 600)),
+        }
+        if self.kind.field_selector:
+            params["fieldSelector"] = self.kind.field_selector
+        stream = self._client.watch(self.kind.path, params, silence=self.silence)
+        async with aclosing(stream):
+            async for event in stream:
+                self._heard()
+                if event is None:
+                    self.status.watches += 1
+                    self.status.problem = ""
+                    continue
+                if event["type"] == "ERROR":
+                    raise _in_stream(event["object"])
+                self.status.events += 1
+                await self._hand_over(self.known.event(event))
+                if self._relist.is_set():
+                    return
+
+    async def _hand_over(self, changes: list[Change]) -> None:
+        # A relist must not interrupt the delivery, or these changes would be lost.
+        if changes:
+            self._delivering = True
+            try:
+                await self._deliver(self.kind, changes)
+            finally:
+                self._delivering = False
+        self.delivered = self.known.resource_version
+
+    def _heard(self) -> None:
+        self.status.heard_at = self._clock()
+
+
+def _in_stream(status: dict[str, Any]) -> ApiError:
+    seconds = (status.get("details") or {}).get("retryAfterSeconds")
+    return ApiError(
+        int(status.get("code") or 500),
+        str(status.get("reason") or ""),
+        str(status.get("message") or "error in the watch"),
+        retry_after=float(seconds) if seconds is not None else None,
+    )
+
+
+def _slices(changes: list[Change], size: int = 100) -> Iterator[list[Change]]:
+    for start in range(0, len(changes), size):
+        yield changes[start : start + size]

@@ -1,0 +1,174 @@
+"""Reads a cluster once, with the rights of the caller. Used by commands, not by the operator.
+
+`read` lists kinds and returns raw objects. `look` lists what the caller may see, and reports what is missing.
+`follow` keeps an engine up to date.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Iterable
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Any
+
+from sharing_affinity.engine import Applied, Changes, Engine, Gone
+from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES, Kind
+from sharing_affinity.runtime.kube.reflector import PAGE, Change, ListBegun, ListEnded, Reflector, Upsert
+
+#: The kinds that the lock table depends on.
+LOCK_KINDS = (SLICES, METADATA, DRIVERS, TAINT_RULES, CLAIMS)
+
+
+async def served(client: Client, kinds: Iterable[Kind]) -> tuple[Kind, ...]:
+    """The kinds in the versions of this server: Kubernetes 1.36 has only beta DeviceTaintRules. Raises
+    `ApiError`, `NoAnswerError`."""
+    wanted = tuple(kinds)
+    beta = replace(TAINT_RULES, group_version="resource.k8s.io/v1beta2")
+    if TAINT_RULES in wanted and await _serves(client, beta) and not await _serves(client, TAINT_RULES):
+        return tuple(beta if kind == TAINT_RULES else kind for kind in wanted)
+    return wanted
+
+
+async def _serves(client: Client, kind: Kind) -> bool:
+    try:
+        answer = await client.request("GET", f"/apis/{kind.group_version}")
+    except ApiError as error:
+        if error.status != 404:
+            raise
+        return False
+    return any(resource["name"] == kind.plural for resource in answer["resources"])
+
+
+async def get(client: Client, path: str) -> dict[str, Any] | None:
+    """Read one object, or ``None`` if it does not exist. Raises `ApiError`, `NoAnswerError`."""
+    try:
+        found: dict[str, Any] = await client.request("GET", path)
+    except ApiError as error:
+        if error.status != 404:
+            raise
+        return None
+    return found
+
+
+async def read(client: Client, kinds: Iterable[Kind]) -> list[dict[str, Any]]:
+    """List all objects of these kinds, with ``kind`` and ``apiVersion``. Raises `ApiError`,
+    `NoAnswerError`."""
+
+    lists = await asyncio.gather(*(_listed(client, kind) for kind in await served(client, kinds)))
+    return [raw for objects in lists for raw in objects]
+
+
+async def pages(client: Client, kind: Kind) -> AsyncIterator[dict[str, Any]]:
+    """List one kind consistently, page by page. Raises `ApiError`, `NoAnswerError`."""
+    params = {"limit": str(PAGE)}
+    while True:
+        page = await client.request("GET", kind.path, params=params)
+        yield page
+        if not (more := page["metadata"].get("continue")):
+            return
+        params["continue"] = more
+
+
+async def _listed(client: Client, kind: Kind) -> list[dict[str, Any]]:
+    found: list[dict[str, Any]] = []
+    typed = {"kind": kind.kind, "apiVersion": kind.group_version}
+    try:
+        async for page in pages(client, kind):
+            found += [{**item, **typed} for item in page.get("items") or []]
+    except ApiError as error:
+        if error.status != 404:
+            raise
+        if not kind.optional:
+            missing = f"the API server does not serve {kind.plural} of {kind.group_version}"
+            raise ApiError(404, error.reason, f"{missing}; is sharing affinity installed?") from error
+    return found
+
+
+@dataclass(frozen=True, slots=True)
+class Sight:
+    """The objects that a caller may see, the kinds as they were listed (perhaps in one namespace only), and
+    the kinds that are missing or incomplete."""
+
+    objects: list[dict[str, Any]]
+    kinds: tuple[Kind, ...]
+    unseen: tuple[Kind, ...]
+
+
+async def look(client: Client, kinds: Iterable[Kind], namespace: str) -> Sight:
+    """As `read`, but without the kinds that the caller may not list. For namespaced kinds, ``namespace``
+    alone is tried as well. Raises `ApiError` for other errors."""
+
+    async def seen(kind: Kind) -> tuple[Kind | None, list[dict[str, Any]]]:
+        tries = [kind, replace(kind, within=namespace)] if kind.namespaced else [kind]
+        for attempt in tries:
+            try:
+                return attempt, await _listed(client, attempt)
+            except ApiError as error:
+                if error.status != 403:
+                    raise
+        return None, []
+
+    asked = await served(client, kinds)
+    found = await asyncio.gather(*map(seen, asked))
+    return Sight(
+        [raw for _, objects in found for raw in objects],
+        tuple(kind for kind, _ in found if kind is not None),
+        tuple(kind or wanted for wanted, (kind, _) in zip(asked, found, strict=True) if kind is not wanted),
+    )
+
+
+def settle(engine: Engine) -> None:
+    """Run all extractions that locks wait for."""
+    while engine.extract(100):
+        pass
+    engine.settle()
+
+
+async def follow(client: Client, engine: Engine, kinds: Iterable[Kind], now: float) -> AsyncIterator[None]:
+    """Keep ``engine`` up to date with the cluster. Yields after each change, when the state is consistent.
+    Raises `RestoredError`."""
+    changed = asyncio.Event()
+    listing = {kind.kind for kind in kinds}
+
+    async def deliver(kind: Kind, changes: list[Change]) -> None:
+        seen = Changes()
+        for change in changes:
+            match change:
+                case ListBegun():
+                    listing.add(kind.kind)
+                case ListEnded():
+                    listing.discard(kind.kind)
+                    changed.set()
+                case Upsert(raw):
+                    seen = engine.observe(Applied(raw), now)
+                case _:
+                    seen = engine.observe(Gone(change.kind, change.namespace, change.name, change.uid), now)
+            if seen.pools or seen.slices:
+                changed.set()
+
+    feeds = [Reflector(client, kind, deliver, random=Random()) for kind in kinds]
+    tasks = [asyncio.create_task(feed.run()) for feed in feeds]
+    for task in tasks:
+        task.add_done_callback(lambda _: changed.set())
+    try:
+        while True:
+            await changed.wait()
+            for task in tasks:
+                if task.done():
+                    task.result()
+            # Changes come in bursts: one claim causes several events.
+            await asyncio.sleep(0.1)
+            if listing:
+                changed.clear()
+                continue
+            changed.clear()
+            settle(engine)
+            yield
+    finally:
+        for task in tasks:
+            task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.gather(*tasks, return_exceptions=True)

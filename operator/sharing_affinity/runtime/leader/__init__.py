@@ -1,0 +1,1 @@
+"""One replica leads: the Lease, and what a new leader does first."""

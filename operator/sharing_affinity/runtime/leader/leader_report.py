@@ -1,0 +1,103 @@
+"""What the leader says about itself in its Lease, and how commands read that.
+
+Each renewal carries an annotation with the leader's version, the settings that affect decisions, and what
+keeps it from allocating. So commands need no access to the operator's pods.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from sharing_affinity import __version__
+from sharing_affinity.api import BadObject, names
+from sharing_affinity.api.keys import cut
+from sharing_affinity.api.reader import Reader, parse_time
+from sharing_affinity.engine import Options
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.kinds import LEASES
+from sharing_affinity.runtime.leader import lease
+
+ANNOTATION: Final = f"{names.GROUP}/leader"
+_POLL: Final = 0.25
+_JUST_RENEWED: Final = 0.2
+"""The share of a lease's duration within which a healthy leader renews it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Leader:
+    """The present leader, or the last one. Older versions report neither ``version`` nor ``options``."""
+
+    identity: str = ""
+    leads: bool = False
+    version: str = ""
+    options: Options | None = None
+    obstacles: tuple[str, ...] = ()
+
+
+def encode(identity: str, options: Options, obstacles: Sequence[str]) -> dict[str, str]:
+    """Encode the report of this process."""
+    report = {
+        "identity": identity,
+        "version": __version__,
+        "obstacles": [cut(text, 300) for text in obstacles],
+        "sharingAffinity": options.sharing_affinity,
+        "scoring": options.scoring,
+        "schedulerNames": sorted(options.scheduler_names),
+        "ruleFences": options.rule_fences,
+        "withholdFailing": options.withhold_failing,
+        "fenceSettleSeconds": options.fence_settle,
+        "coolDownSeconds": options.cool_down,
+    }
+    return {ANNOTATION: json.dumps(report)}
+
+
+def decode(raw: Mapping[str, Any]) -> Leader:
+    """Read the report in a Lease. This does not show whether its holder still leads."""
+    holder = raw["spec"].get("holderIdentity") or ""
+    try:
+        report = Reader.document_of(json.loads(raw["metadata"]["annotations"][ANNOTATION]), "Lease")
+        if holder not in ("", report.text("identity")):
+            return Leader(holder)  # an older version has taken over, and left the annotation as it was
+        options = Options(
+            sharing_affinity=report.flag("sharingAffinity"),
+            scoring=report.flag("scoring"),
+            scheduler_names=frozenset(report.texts("schedulerNames")),
+            rule_fences=report.flag("ruleFences"),
+            withhold_failing=report.flag("withholdFailing"),
+            fence_settle=float(report.data["fenceSettleSeconds"]),
+            cool_down=float(report.data["coolDownSeconds"]),
+        )
+        return Leader(holder, False, report.text("version"), options, report.texts("obstacles"))
+    except (BadObject, KeyError, TypeError, ValueError):
+        return Leader(holder)
+
+
+async def find(client: Client, namespace: str, name: str, *, quick: bool) -> Leader:
+    """Wait until the Lease is renewed or has expired, because a killed leader stays its holder.
+
+    With ``quick``, a renewal of a moment ago is enough. Raises `ApiError`, `NoAnswerError`.
+    """
+    first: lease.Seen | None = None
+    while (raw := await snapshot.get(client, LEASES.item(namespace, name))) is not None:
+        leader, seen = decode(raw), lease.observe(first, raw, time.monotonic())
+        first, age = first or seen, _age(raw, client.server_time)
+        if not seen.holder or max(age or 0.0, time.monotonic() - seen.since) > seen.duration:
+            return leader
+        recent = age is not None and age <= seen.duration * _JUST_RENEWED
+        if seen is not first or (quick and recent and not leader.obstacles):
+            return replace(leader, leads=True)
+        await asyncio.sleep(_POLL)
+    return Leader()
+
+
+def _age(raw: Mapping[str, Any], server_time: float) -> float | None:
+    """Seconds since the last write, by the API server's clock alone. ``renewTime`` is by the leader's."""
+    times = [parse_time(entry.get("time", "")) for entry in raw["metadata"].get("managedFields") or ()]
+    last = max(filter(None, times), default=None)
+    return server_time - last if last and server_time else None

@@ -1,0 +1,97 @@
+"""Prepares a new leader for its first decision, by reading all claims.
+
+The lease of the previous leader has expired, so it starts no new writes. A write that it has started may
+still succeed, but only on a claim with a record that announces the write. The engine counts the devices of
+such records as held, so the new leader can allocate everything else at once. :mod:`lost_writes` settles these
+records.
+
+If this process was the leader before, its earlier writes are cancelled, because another replica may have
+allocated since.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Protocol
+
+import structlog
+
+from sharing_affinity.engine import Engine
+from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.runtime.reporting.reporter import Reporting
+from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
+from sharing_affinity.runtime.writes.lost_writes import Ask
+
+log = structlog.get_logger("take-over")
+
+
+class Lead(Protocol):
+    """The part of leader election that the control loop uses."""
+
+    @property
+    def leading(self) -> bool: ...
+
+    @property
+    def term(self) -> int: ...
+
+    @property
+    def since(self) -> float: ...
+
+
+class TakeOver:
+    """`done`: this replica may allocate in the current term."""
+
+    def __init__(
+        self,
+        lead: Lead,
+        ask: Ask,
+        writes: ClaimWrites,
+        reporting: Reporting,
+        feeds: Sequence[Reflector],
+    ) -> None:
+        self._lead, self._ask, self._writes = lead, ask, writes
+        self._reporting, self._feeds = reporting, feeds
+        self._term = 0
+        self._task: asyncio.Task[None] | None = None
+        self._stopped = False
+
+    @property
+    def done(self) -> bool:
+        return self._term == self._lead.term
+
+    def follow(self) -> None:
+        """Start to take over, unless that is done."""
+        if not self.done and not self._stopped and (self._task is None or self._task.done()):
+            self._task = asyncio.ensure_future(self._take_over(self._lead.term))
+
+    def stop(self) -> None:
+        """Stop taking over."""
+        self._stopped = True
+        if self._task is not None:
+            self._task.cancel()
+
+    async def _take_over(self, term: int) -> None:
+        claims = next(feed for feed in self._feeds if feed.kind is CLAIMS)
+        while any(not feed.synced for feed in self._feeds):
+            await asyncio.sleep(0.05)
+            if not self._leads(term):
+                return
+        await self._writes.abandon()
+        # No other replica has led since that list was requested, and this process has not written before.
+        if self._term or (claims.status.listed_from or 0.0) <= self._lead.since:
+            await claims.relist()
+        pools, unsettled = await self._ask(_begin)
+        if self._leads(term):
+            self._term = term
+            self._reporting.lead(pools)
+            log.info("allocating", term=term, unsettled=unsettled)
+
+    def _leads(self, term: int) -> bool:
+        return self._lead.leading and self._lead.term == term
+
+
+def _begin(engine: Engine) -> tuple[tuple[tuple[str, str], ...], int]:
+    engine.renew()
+    return engine.affinity_pools(), len(engine.unsettled())

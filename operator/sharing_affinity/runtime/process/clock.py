@@ -1,0 +1,32 @@
+"""Clocks for durations, which do not jump when the system time is set.
+
+The operator reads the system time once at its start, and adds the elapsed time. On Linux this includes the
+time for which the machine was suspended.
+"""
+
+from __future__ import annotations
+
+import datetime
+import time
+from collections.abc import Callable
+from typing import Final
+
+_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+
+
+def elapsed() -> float:
+    """Seconds since a fixed moment in the past."""
+    return time.clock_gettime(_CLOCK)
+
+
+def epoch_clock(
+    wall: Callable[[], float] = time.time, steady: Callable[[], float] = elapsed
+) -> Callable[[], float]:
+    """Return a clock of seconds since the epoch that does not follow later changes of ``wall``."""
+    offset = wall() - steady()
+    return lambda: offset + steady()
+
+
+def micro_time(wall: datetime.datetime) -> str:
+    """Format a time as MicroTime of the Kubernetes API."""
+    return wall.astimezone(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -1,0 +1,156 @@
+"""Shows in each SharingAffinityDriver how far it is: conditions, and the number of its pools and devices.
+
+The engine knows all of it. The leader asks every two seconds and writes what has changed, by server-side
+apply.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final
+
+import structlog
+
+from sharing_affinity.api import names, reasons
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.reasons import DriverReason, ExtractorReason, NoticeReason, PoolState
+from sharing_affinity.engine import DriverStatus, Engine
+from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import DRIVERS
+from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.reporting.views import (
+    apply_status,
+    extractors_healthy,
+    keep_times,
+    make_condition,
+)
+
+INTERVAL: Final = 2.0
+"""Seconds between two looks."""
+
+log = structlog.get_logger("driver conditions")
+
+
+def driver_view(status: DriverStatus, *, rules_served: bool) -> dict[str, Any]:
+    """``status`` of a SharingAffinityDriver, without times."""
+    conditions = [
+        make_condition(reasons.ACCEPTED, status.accepted, status.accepted_reason, status.accepted_message),
+        make_condition(reasons.FENCED, status.fenced, *_fenced(status, rules_served)),
+        make_condition(reasons.READY, *_ready(status)),
+        extractors_healthy(status.failures),
+        make_condition(reasons.KEYS_CONSISTENT, not status.mixed, *_consistent(status)),
+    ]
+    if status.overridden:
+        message = (
+            f"{len(status.overridden)} of {status.pools} pools publish extractors of their own, which have "
+            f"priority: {some(status.overridden)}"
+        )
+        conditions.append(make_condition(reasons.OVERRIDDEN, True, DriverReason.OWN_EXTRACTORS, message))
+    return {
+        "pools": status.pools,
+        "devices": status.devices,
+        "conditions": [{**c, "observedGeneration": status.generation} for c in conditions],
+    }
+
+
+def _fenced(status: DriverStatus, rules_served: bool) -> tuple[str, str]:
+    rule = f"DeviceTaintRule {names.fence_rule(status.name)}"
+    if status.fenced:
+        return DriverReason.TAINTED, "kube-scheduler does not allocate devices of this driver"
+    if not rules_served:
+        return DriverReason.RULES_NOT_SERVED, (
+            "kube-scheduler still allocates the devices, because this API server has no DeviceTaintRules "
+            "(resource.k8s.io/v1). Upgrade to Kubernetes 1.37, or turn on the beta version in 1.36 and start "
+            "the operator with --rule-fences, or have the driver taint its devices"
+        )
+    if not status.accepted:
+        return DriverReason.RULE_MISSING, (
+            f"kube-scheduler still allocates the devices: the operator creates {rule} when the extractors "
+            "are accepted"
+        )
+    return DriverReason.RULE_MISSING, f"kube-scheduler still allocates the devices: {rule} does not exist yet"
+
+
+def _consistent(status: DriverStatus) -> tuple[str, str]:
+    if not status.mixed:
+        return DriverReason.EQUAL_KEYS, "no device is known to have holders with different keys"
+    return NoticeReason.MIXED_KEYS, (
+        f"claims with different keys share {some(status.mixed)}; `sharing-affinity locks` names the odd "
+        "claims first: delete their pods"
+    )
+
+
+def _ready(status: DriverStatus) -> tuple[bool, str, str]:
+    if not status.accepted:
+        return False, status.accepted_reason, status.accepted_message
+    if not status.pools:
+        return False, DriverReason.NO_POOLS, "the driver has published no ResourceSlices"
+    if not status.fenced:
+        return False, PoolState.UNFENCED, "the devices are not fenced"
+    if status.withheld:
+        pool, reason, message = status.withheld[0]
+        count = f"{len(status.withheld)} of {status.pools} pools are not used"
+        return False, reason, f"{count}. Pool {pool}: {message}"
+    if status.always_failing:
+        keys = ", ".join(sorted({key for key, _ in status.failures}))
+        return False, ExtractorReason.EVALUATION_FAILED, f"the extractor of key {keys} works for no claim"
+    if status.settling:
+        message = "the devices were fenced too recently; waiting for schedulers to observe the taint"
+        return False, DriverReason.SETTLING, message
+    return True, DriverReason.POOLS_READY, f"the operator allocates all {status.devices} devices"
+
+
+class DriverConditions:
+    """See the module. ``ask`` and ``blind`` are the controller's. ``failing`` takes the number of drivers
+    with failing extractors."""
+
+    def __init__(
+        self,
+        client: Client,
+        *,
+        pacer: Pacer,
+        ask: Callable[[Callable[[Engine], Any]], Awaitable[Any]],
+        blind: Callable[[], list[str]],
+        leading: Callable[[], bool],
+        rules_served: Callable[[], bool],
+        failing: Callable[[int], None],
+        wall: Callable[[], datetime.datetime],
+    ) -> None:
+        self._client, self._pacer = client, pacer
+        self._ask, self._blind, self._leading, self._rules_served = ask, blind, leading, rules_served
+        self._failing, self._wall = failing, wall
+        self._written: dict[str, dict[str, Any]] = {}
+        """What is stored, by UID."""
+
+    async def run(self) -> None:
+        """Keep the conditions up to date until cancelled."""
+        while True:
+            await asyncio.sleep(INTERVAL)
+            if not self._leading():
+                self._written.clear()
+                self._failing(0)
+            elif not self._blind():
+                found = await self._ask(lambda engine: engine.driver_statuses(time.time()))
+                self._failing(sum(bool(status.failures) for status in found))
+                self._written = {s.uid: self._written[s.uid] for s in found if s.uid in self._written}
+                for status in found:
+                    try:
+                        await self._show(status)
+                    except (ApiError, NoAnswerError) as error:
+                        log.debug("conditions not written", driver=status.name, problem=str(error))
+
+    async def _show(self, status: DriverStatus) -> None:
+        view = driver_view(status, rules_served=self._rules_served())
+        if self._written.get(status.uid) == view or not self._leading():
+            return
+        await self._pacer.wait()
+        stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", status.name))
+        known = (stored.get("status") or {}).get("conditions") or ()
+        times = keep_times(view["conditions"], known, format_time(self._wall().timestamp()))
+        content = {**view, "conditions": times}
+        await apply_status(self._client, DRIVERS, status.name, content, status.uid)
+        self._written[status.uid] = view

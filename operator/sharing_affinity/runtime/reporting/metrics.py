@@ -1,0 +1,147 @@
+"""Prometheus metrics. Those that KEP-5981 names have the names of the KEP.
+
+No metric has a label whose values a tenant controls.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+
+import prometheus_client
+from prometheus_client import CollectorRegistry, Gauge, Histogram, ProcessCollector
+
+from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Reason
+from sharing_affinity.runtime.kube.kinds import FEEDS
+from sharing_affinity.runtime.kube.outcome import Outcome
+
+PREFIX = "sharing_affinity_"
+
+
+class Metrics:
+    """The metrics of one operator, in their own registry."""
+
+    def __init__(self) -> None:
+        self.registry = CollectorRegistry()
+        self._locks: dict[PoolId, tuple[int, int]] = {}
+        # Memory, CPU, and the start time, which shows restarts.
+        ProcessCollector(registry=self.registry)
+        # KEP-5981, "Are there any missing metrics".
+        self.locked_devices = self._gauge("locked_devices", "Devices that are locked.")
+        self.unreconstructable_devices = self._gauge(
+            "unreconstructable_devices",
+            "Devices that take no new claims because the keys of their holders are unknown or differ.",
+        )
+        self.extractor_evaluations = self._counter("extractor_evaluations", "Extractor evaluations.")
+        self.lock_conflicts = self._counter(
+            "lock_conflict",
+            "Devices that a claim could not use because they are locked to other values.",
+        )
+        self.no_keys = self._counter(
+            "no_keys_extracted", "Devices that a claim could not use because it does not set an affinity key."
+        )
+        self.compatible_reuse = self._counter(
+            "compatible_reuse", "Allocations of devices that were already locked to the same values."
+        )
+        self.failing_slices = self._gauge(
+            "failing_slices", "SharingAffinitySlices whose extractors fail on claims."
+        )
+        self.failing_drivers = self._gauge(
+            "failing_drivers", "SharingAffinityDrivers whose extractors fail on claims."
+        )
+        self.mixed_devices = self._gauge(
+            "mixed_devices", "Devices that claims with different keys share (expected: 0)."
+        )
+        # The operator itself.
+        self.leader = self._gauge("leader", "1 if this replica is the leader.")
+        self.pending_pods = self._gauge("pending_pods", "Pods that wait for the operator.")
+        self.parked_pods = self._gauge(
+            "parked_pods", "Pods that the operator could not place, by reason.", "reason"
+        )
+        self.decisions = self._counter("decisions", "Decisions about pods, by result.", "result")
+        self.decision_seconds = self._histogram(
+            "decision_seconds",
+            "Time for one decision.",
+            (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2),
+        )
+        self.writes = self._counter("claim_writes", "Writes of allocations, by outcome.", "outcome")
+        self.write_seconds = self._histogram(
+            "claim_write_seconds",
+            "Time from a decision to the end of its write.",
+            (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10),
+        )
+        self.releases = self._counter(
+            "releases", "Unused allocations that the operator released, by outcome.", "outcome"
+        )
+        self.feed_age = self._gauge(
+            "feed_age_seconds",
+            "Seconds since the last message of the API server; +Inf before the first one.",
+            "kind",
+        )
+        self.feed_fresh = self._gauge(
+            "feed_fresh", "1 if the data of this kind is recent enough to allocate devices.", "kind"
+        )
+        self.feed_lists = self._gauge("feed_lists", "Complete lists read from the API server.", "kind")
+        self.audits = self._counter("audits", "Comparisons of memory with the API server.")
+        self.audit_differences = self._counter(
+            "audit_differences", "Differences between memory and the API server (expected: 0)."
+        )
+        self.late_wakeups = self._counter(
+            "late_wakeups",
+            "Pods that were placed only by the periodic retry (expected: 0).",
+        )
+        self.loop_lag = self._gauge(
+            "loop_lag_seconds", "Longest time that the event loop was blocked in its last round."
+        )
+        self.events_dropped = self._counter(
+            "events_dropped", "Events that were not written because there were too many."
+        )
+        self.refused_objects = self._counter(
+            "refused_objects", "Objects that the operator cannot read.", "kind"
+        )
+        # Create the series at zero, because rate() does not see the first increment otherwise.
+        for result in ("placed", *(reason.value for reason in Reason)):
+            self.decisions.labels(result)
+        for outcome in Outcome:
+            self.writes.labels(outcome.value)
+            self.releases.labels(outcome.value)
+        for kind in FEEDS:
+            self.refused_objects.labels(kind.kind)
+        self.show_parked(Counter())
+
+    def _gauge(self, name: str, text: str, *labels: str) -> Gauge:
+        return Gauge(PREFIX + name, text, labels, registry=self.registry)
+
+    def _counter(self, name: str, text: str, *labels: str) -> prometheus_client.Counter:
+        return prometheus_client.Counter(PREFIX + name, text, labels, registry=self.registry)
+
+    def _histogram(self, name: str, text: str, buckets: tuple[float, ...]) -> Histogram:
+        return Histogram(PREFIX + name, text, buckets=buckets, registry=self.registry)
+
+    def show_locks(self, pool: PoolId, table: Iterable[PoolLocks]) -> None:
+        """Update the device gauges of a pool. An empty table means that the pool was deleted."""
+        states = [device.state for locks in table for device in locks.devices]
+        before = self._locks.pop(pool, (0, 0))
+        now = (states.count(DeviceState.LOCKED), states.count(DeviceState.UNRECONSTRUCTABLE))
+        if now != (0, 0):
+            self._locks[pool] = now
+        self.locked_devices.inc(now[0] - before[0])
+        self.unreconstructable_devices.inc(now[1] - before[1])
+
+    def count_excluded(self, excluded: Excluded) -> None:
+        """Count the devices that a decision excluded, by the two reasons of the KEP."""
+        self.lock_conflicts.inc(excluded.conflicts)
+        self.no_keys.inc(excluded.no_keys)
+
+    def show_parked(self, numbers: Counter[Reason]) -> None:
+        """Set the number of refused pods by reason."""
+        for reason in Reason:
+            self.parked_pods.labels(reason.value).set(numbers[reason])
+
+    def step_down(self) -> None:
+        """Reset the metrics that only the leader knows."""
+        self.leader.set(0)
+        self._locks.clear()
+        for gauge in (self.locked_devices, self.unreconstructable_devices, self.pending_pods):
+            gauge.set(0)
+        self.show_parked(Counter())

@@ -1,0 +1,337 @@
+"""Shows the operator's work to people: Events, conditions, status of pools and slices, metrics, log.
+
+Allocation comes first: views are written after claims, and each object only once in a while. A replica that
+does not lead writes nothing. It keeps its notices for half a minute, in case the leader has died without
+reporting them.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, Protocol
+
+import structlog
+
+from sharing_affinity.api.reasons import NoticeReason, Reason
+from sharing_affinity.engine import (
+    EXTRACTING,
+    Changes,
+    Decided,
+    DeviceState,
+    Engine,
+    Notice,
+    Placed,
+    PodKey,
+    PoolId,
+    PoolLocks,
+    SliceStatus,
+    Unplaced,
+)
+from sharing_affinity.runtime.kube.kinds import CLAIMS, METADATA, PODS, Kind
+from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
+from sharing_affinity.runtime.reporting.conditions import PodConditions
+from sharing_affinity.runtime.reporting.events import About, Recorder
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.views import failing_extractors
+
+VIEWS: Final = 0.5
+"""Seconds between two updates of the views."""
+BUSY_VIEWS: Final = 5.0
+"""The same while allocations are being written."""
+FIGURES: Final = 0.5
+"""Seconds between two updates of the metrics that are read from the engine."""
+UNTOLD: Final = 30.0
+"""Seconds for which a standby keeps notices. During this time there may be no leader."""
+
+LISTED_CLAIMS: Final = 16
+"""Maximum number of claims in one line of the log."""
+
+log = structlog.get_logger("allocation")
+
+
+class Views(Protocol):
+    """Writes views; see :class:`sharing_affinity.runtime.reporting.views.Views`."""
+
+    def show_pools(self, wanted: Iterable[PoolId], table: Iterable[PoolLocks]) -> None: ...
+
+    def show_slice(
+        self, name: str, uid: str, generation: int, stored: Mapping[str, Any], status: SliceStatus
+    ) -> None: ...
+
+    def lead(self, present: Iterable[PoolId]) -> None: ...
+
+
+@dataclass(slots=True)
+class Shown:
+    """The state of pools and slices that have changed."""
+
+    pools: dict[PoolId, tuple[PoolLocks, ...]] = field(default_factory=dict)
+    slices: dict[str, SliceStatus | None] = field(default_factory=dict)
+    waiting: Counter[Reason] = field(default_factory=Counter)
+    pending: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """The pools and slices to show next."""
+
+    pools: tuple[PoolId, ...]
+    slices: tuple[str, ...]
+
+    def look_up(self, engine: Engine, until: float) -> Shown:
+        """Ask the engine until the time is over. The next turn continues."""
+        shown = Shown(waiting=engine.waiting(), pending=engine.pending())
+        for pool in self.pools:
+            if time.perf_counter() >= until:
+                break
+            shown.pools[pool] = engine.lock_table([pool])
+        for name in self.slices:
+            if time.perf_counter() >= until:
+                break
+            shown.slices[name] = engine.slice_status(name)
+        return shown
+
+
+class Reporting:
+    """The control loop calls these methods with changes and decisions."""
+
+    def __init__(
+        self,
+        recorder: Recorder,
+        conditions: PodConditions,
+        views: Views,
+        metrics: Metrics,
+        *,
+        clock: Callable[[], float],
+        new_uuid: Callable[[], str],
+    ) -> None:
+        self._recorder, self._conditions, self._views = recorder, conditions, views
+        self._metrics, self._clock, self._new_uuid = metrics, clock, new_uuid
+        self._pools: dict[PoolId, None] = {}
+        self._slices: dict[str, None] = {}
+        self._stored: dict[str, tuple[str, int, Mapping[str, Any]]] = {}
+        """By SharingAffinitySlice: the stored uid, generation and status."""
+        self._failing: set[str] = set()
+        self._blocked: dict[PoolId, frozenset[str]] = {}
+        """Unreconstructable devices that are in the log."""
+        self._looked_at = 0.0
+        self._fed_at = float("-inf")
+        self._leads = False
+        self._untold: deque[tuple[float, Notice]] = deque(maxlen=1000)
+
+    # --- what has changed -----------------------------------------------------------------------------------
+
+    def observed(self, kind: Kind, changes: Iterable[Change]) -> None:
+        """Note the stored conditions of pods and slices."""
+        if kind not in (PODS, METADATA):
+            return
+        for change in changes:
+            if isinstance(change, ListBegun | ListEnded):
+                continue
+            if isinstance(change, Upsert):
+                meta = change.raw["metadata"]
+                if kind is PODS:
+                    self._conditions.observed((meta["namespace"], meta["name"]), change.raw)
+                else:
+                    status = change.raw.get("status") or {}
+                    self._stored[meta["name"]] = (meta["uid"], meta.get("generation", 0), status)
+                    self._slices[meta["name"]] = None
+                    self._note_failing(meta["name"], status)
+            elif kind is PODS:
+                self._conditions.gone((change.namespace, change.name))
+            else:
+                self._stored.pop(change.name, None)
+                self._note_failing(change.name, {})
+
+    def _note_failing(self, name: str, status: Mapping[str, Any]) -> None:
+        """Count the slices with a stored condition that extractors fail."""
+        if failing_extractors(status.get("conditions") or ()) is not None:
+            self._failing.add(name)
+        else:
+            self._failing.discard(name)
+        self._metrics.failing_slices.set(len(self._failing))
+
+    def changed(self, changes: Changes) -> None:
+        """Update pools and slices, and report refused objects."""
+        self._pools.update(dict.fromkeys(changes.pools))
+        self._slices.update(dict.fromkeys(changes.slices))
+        for problem in changes.problems:
+            self._metrics.refused_objects.labels(problem.kind).inc()
+            log.warning("object refused", kind=problem.kind, object=problem.name, problem=str(problem))
+
+    # --- decisions ------------------------------------------------------------------------------------------
+
+    def placed(self, decided: Decided) -> str:
+        """Count a placement. Returns the id of the decision for log and Events."""
+        placed = decided.decision
+        assert isinstance(placed, Placed)
+        self._recorder.withdraw(placed.pod_uid)
+        self._metrics.decisions.labels("placed").inc()
+        self._metrics.count_excluded(placed.excluded)
+        self._metrics.compatible_reuse.inc(placed.reused)
+        if decided.unhinted:
+            self._metrics.late_wakeups.inc()
+        return self._new_id()
+
+    def refused(self, decided: Decided) -> None:
+        """Report why pods are pending. Pods that the operator does not serve lose the condition."""
+        decision = decided.decision
+        assert not isinstance(decision, Placed)
+        self._metrics.decisions.labels(decision.reason.value).inc()
+        if isinstance(decision, Unplaced):
+            self._metrics.count_excluded(decision.excluded)
+        if decision.reason is Reason.EXTRACTION_PENDING:
+            return
+        claim = decision.claim if isinstance(decision, Unplaced) else ""
+        message = decision.message
+        if isinstance(decision, Unplaced) and decision.diagnosis.nodes:
+            message += " For details run `kubectl sharing-affinity explain pod NAME`."
+        for pod, uid in decided.pods.items():
+            if message:
+                self.tell_pod(pod, uid, decision.reason, message, claim, decided.claim_uid)
+            elif decision.reason is Reason.NOT_OURS:
+                self._conditions.clear(pod)
+
+    def allocated(self, placed: Placed, decision: str) -> None:
+        """All claims of the decision are written."""
+        self._conditions.clear(placed.pod)
+        devices = [f"{r.driver}/{r.pool}/{r.device}" for write in placed.writes for r in write.record.results]
+        log.info("allocated", decision=decision, pod="/".join(placed.pod), node=placed.node, devices=devices)
+
+    def tell_pod(
+        self,
+        pod: PodKey,
+        uid: str,
+        reason: Reason | NoticeReason,
+        message: str,
+        claim: str = "",
+        claim_uid: str = "",
+        decision: str = "",
+    ) -> None:
+        """Report why a pod is pending: in its condition, in the log, and in an Event on the pod and on the
+        claim to change. Log and Event have the id of the decision. Repetitions are only counted."""
+        decision = decision or self._new_id()
+        self._conditions.failed(pod, uid, reason, message)
+        told = self._recorder.emit(About("Pod", *pod, uid), reason, message, decision=decision)
+        if claim_uid:
+            about = About(CLAIMS.kind, pod[0], claim, claim_uid)
+            self._recorder.emit(about, reason, message, decision=decision)
+        say = log.info if told else log.debug
+        say("not allocated", decision=decision, pod="/".join(pod), reason=reason.value, message=message)
+
+    def _new_id(self) -> str:
+        return self._new_uuid()[:8]
+
+    # --- notices --------------------------------------------------------------------------------------------
+
+    def noticed(self, notices: Iterable[Notice], *, leading: bool) -> None:
+        """Write Events about notices. If another replica may do this, keep them for a while."""
+        if leading:
+            self.tell(notices)
+            return
+        now = self._clock()
+        self._untold.extend((now, notice) for notice in notices)
+        while self._untold and now - self._untold[0][0] > UNTOLD:
+            self._untold.popleft()
+
+    def tell(self, notices: Iterable[Notice]) -> None:
+        for notice in notices:
+            about = About(notice.kind, notice.namespace, notice.name, notice.uid)
+            self._recorder.emit(about, notice.reason, notice.message)
+
+    # --- leadership -----------------------------------------------------------------------------------------
+
+    def lead(self, pools: Iterable[PoolId]) -> None:
+        """This replica is the leader now: show everything, and report the kept notices."""
+        self._leads = True
+        self._metrics.leader.set(1)
+        self.noticed((), leading=False)
+        self.tell(notice for _, notice in self._untold)
+        self._untold.clear()
+        self.show_all(pools)
+
+    def show_all(self, pools: Iterable[PoolId]) -> None:
+        """Show everything again. Only views that were deleted or have changed are written."""
+        pools = tuple(pools)
+        self._views.lead(pools)
+        self._pools.update(dict.fromkeys(pools))
+        self._slices.update(dict.fromkeys(self._stored))
+
+    def stand_by(self) -> None:
+        """Another replica is the leader, and shows everything."""
+        if self._leads:
+            self._leads = False
+            self._metrics.step_down()
+        self._pools.clear()
+        self._slices.clear()
+
+    # --- views and figures ----------------------------------------------------------------------------------
+
+    def due(self, *, busy: bool) -> Wanted | None:
+        """The pools and slices to look up now, if any."""
+        pause = BUSY_VIEWS if busy else VIEWS
+        elapsed = self._clock() - self._looked_at
+        if elapsed < min(pause, FIGURES):
+            return None
+        views = elapsed >= pause
+        return Wanted(tuple(self._pools) if views else (), tuple(self._slices) if views else ())
+
+    def rests(self) -> float:
+        """Seconds until the next update."""
+        if not self._pools and not self._slices:
+            return float("inf")
+        return max(0.01, self._looked_at + VIEWS - self._clock())
+
+    def show_feeds(self, feeds: Iterable[Reflector]) -> None:
+        """Update the metrics of the watches, also on a standby."""
+        now = self._clock()
+        if now - self._fed_at < FIGURES:
+            return
+        self._fed_at = now
+        for feed in feeds:
+            # Infinite before the first contact, so that alerts see a watch that never started.
+            self._metrics.feed_age.labels(feed.kind.kind).set(feed.age())
+            self._metrics.feed_fresh.labels(feed.kind.kind).set(1 if feed.fresh else 0)
+            self._metrics.feed_lists.labels(feed.kind.kind).set(feed.status.lists)
+
+    def _warn_of_unknown_locks(self, pool: PoolId, table: Iterable[PoolLocks]) -> None:
+        """Log each device once that takes no new claims because the keys of its claims are unknown."""
+        found = {
+            device.device: device
+            for locks in table
+            for device in locks.devices
+            if device.state is DeviceState.UNRECONSTRUCTABLE and device.reason != EXTRACTING
+        }
+        for name in found.keys() - self._blocked.get(pool, frozenset()):
+            claims = sorted({f"{holder.namespace}/{holder.name}" for holder in found[name].holders})
+            log.warning(
+                "device takes no new claims until the present ones are gone",
+                device=f"{pool[0]}/{pool[1]}/{name}",
+                reason=found[name].reason,
+                claims=claims[:LISTED_CLAIMS],
+                number=len(claims),
+            )
+        if found:
+            self._blocked[pool] = frozenset(found)
+        else:
+            self._blocked.pop(pool, None)
+
+    def show(self, shown: Shown) -> None:
+        """Pass the state of pools and slices to the writers."""
+        for pool, table in shown.pools.items():
+            self._pools.pop(pool, None)
+            self._views.show_pools([pool], table)
+            self._metrics.show_locks(pool, table)
+            self._warn_of_unknown_locks(pool, table)
+        for name, status in shown.slices.items():
+            self._slices.pop(name, None)
+            stored = self._stored.get(name)
+            if status is not None and stored is not None:
+                self._views.show_slice(name, *stored, status)
+        self._metrics.pending_pods.set(shown.pending)
+        self._metrics.show_parked(shown.waiting)
+        if not self._pools and not self._slices:
+            self._looked_at = self._clock()

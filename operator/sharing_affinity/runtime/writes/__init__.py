@@ -1,0 +1,1 @@
+"""The writes that allocation depends on, and how each of them ended."""

@@ -1,0 +1,214 @@
+"""The writes that are in progress: allocations and releases.
+
+Each placement has its own task. The task waits for the allocations that the placement relies on, lets the
+writer write the claims, and reports to the engine how each write ended. The engine counts a device as held
+from the decision until then, so no write delays another.
+
+A write without an answer is left to :mod:`lost_writes`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Coroutine, Iterable, Mapping
+from typing import Any, Final
+from weakref import WeakSet
+
+import structlog
+
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import ClaimWrite, Engine, Placed, Release
+from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.reporter import Reporting
+from sharing_affinity.runtime.writes.lost_writes import Ask, LostWrites
+from sharing_affinity.runtime.writes.writer import Result, Writer
+
+FORBIDDEN_PAUSE: Final = 15.0
+"""Seconds without allocations after a permission was missing."""
+DROPPED_PAUSE: Final = 60.0
+"""The same after the API server dropped fields, which takes an administrator to change."""
+
+log = structlog.get_logger("writes")
+
+
+class ClaimWrites:
+    """Start writes with `place` and `release`; `drain` waits for their end."""
+
+    def __init__(
+        self,
+        writer: Writer,
+        ask: Ask,
+        pause: Callable[[float, str], None],
+        lost: LostWrites,
+        reporting: Reporting,
+        metrics: Metrics,
+        *,
+        clock: Callable[[], float],
+        stopping: asyncio.Event,
+        leads: Callable[[], bool],
+    ) -> None:
+        self._writer, self._ask, self._pause, self._lost = writer, ask, pause, lost
+        self._reporting, self._metrics = reporting, metrics
+        self._clock, self._stopping, self._leads = clock, stopping, leads
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._written: dict[str, asyncio.Future[bool]] = {}
+        """By claim, whether its write has succeeded; kept until the engine knows."""
+        self._withdrawn: WeakSet[asyncio.Future[bool]] = WeakSet()
+        self._releasing: set[str] = set()
+
+    @property
+    def busy(self) -> bool:
+        return bool(self._tasks)
+
+    def place(self, placed: Placed, decision: str) -> None:
+        """Write the allocations of a placement that the engine has assumed."""
+        loop = asyncio.get_running_loop()
+        needed = [self._written[uid] for uid in placed.after if uid in self._written]
+        written = {write.uid: loop.create_future() for write in placed.writes}
+        self._written |= written
+        self._start(self._place(placed, decision, needed, written))
+
+    def withdraw(self, uids: Iterable[str]) -> None:
+        """Write nothing more to these claims: kube-scheduler allocates their devices now."""
+        self._withdrawn.update(self._written[uid] for uid in uids if uid in self._written)
+
+    def release(self, release: Release) -> None:
+        """Free an allocation that nobody uses."""
+        if release.uid not in self._releasing:
+            self._releasing.add(release.uid)
+            self._start(self._release(release))
+
+    async def drain(self, seconds: float = float("inf")) -> bool:
+        """Wait for the writes in flight; False when some had to be cut short after ``seconds``."""
+        pending: set[asyncio.Task[None]] = set(self._tasks)
+        if pending:
+            _, pending = await asyncio.wait(pending, timeout=None if seconds == float("inf") else seconds)
+        for task in pending:
+            task.cancel()
+        return not pending
+
+    async def abandon(self) -> None:
+        """Cancel the writes of an earlier term, which were decided on outdated claims. They count as lost."""
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+        self._written.clear()
+        await self._ask(lambda engine: [engine.doubt(uid) for uid in engine.assumed()])
+        self._lost.add()
+
+    def _start(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.ensure_future(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._ended)
+
+    def _ended(self, task: asyncio.Task[None]) -> None:
+        self._tasks.discard(task)
+        if not task.cancelled() and task.exception() is not None:
+            log.error("task failed", exc_info=task.exception())
+
+    # --- allocations ----------------------------------------------------------------------------------------
+
+    async def _place(
+        self,
+        placed: Placed,
+        decision: str,
+        needed: list[asyncio.Future[bool]],
+        written: Mapping[str, asyncio.Future[bool]],
+    ) -> None:
+        started = self._clock()
+        if needed and not all(await asyncio.gather(*needed)):
+            why = "an allocation this one relied on was not written"
+            results = [Result(write.uid, Outcome.RETRY, why) for write in placed.writes]
+        else:
+            results = await asyncio.gather(*(self._write(w, written[w.uid]) for w in placed.writes))
+        for write, result in zip(placed.writes, results, strict=True):
+            written[write.uid].set_result(result.outcome is Outcome.WRITTEN)
+            self._metrics.writes.labels(result.outcome.value).inc()
+            self._metrics.write_seconds.observe(self._clock() - started)
+            if result.outcome is not Outcome.WRITTEN:
+                self._failed(placed, write, result, decision)
+        await self._ask(lambda engine: _end(engine, placed.writes, results))
+        for uid, future in written.items():
+            if self._written.get(uid) is future:
+                del self._written[uid]
+        if all(result.outcome is Outcome.WRITTEN for result in results):
+            self._reporting.allocated(placed, decision)
+
+    async def _write(self, write: ClaimWrite, written: asyncio.Future[bool]) -> Result:
+        try:
+            # After another replica has led, this one writes nothing that it decided before.
+            return await self._writer.write(write, lambda: self._leads() and written not in self._withdrawn)
+        except Exception as error:
+            # A defect must not block the claim, nor the placements that rely on it.
+            log.exception("write failed", claim=f"{write.namespace}/{write.name}")
+            return Result(write.uid, Outcome.UNKNOWN, str(error))
+
+    def _failed(self, placed: Placed, write: ClaimWrite, result: Result, decision: str) -> None:
+        log.info(
+            "allocation not written",
+            decision=decision,
+            pod="/".join(placed.pod),
+            claim=f"{write.namespace}/{write.name}",
+            outcome=result.outcome.value,
+            problem=result.message,
+        )
+        if result.outcome is Outcome.UNKNOWN:
+            self._lost.add()
+        elif result.outcome is Outcome.FORBIDDEN:
+            self._pause(FORBIDDEN_PAUSE, result.message)
+        elif result.outcome is Outcome.DROPPED:
+            self._pause(DROPPED_PAUSE, result.message)
+        elif result.outcome is Outcome.REJECTED:
+            message = (
+                f"the API server refuses the allocation of claim {write.name}: {result.message}; "
+                "change what it names, or the policy that refuses it"
+            )
+            reason = NoticeReason.ALLOCATION_REJECTED
+            self._reporting.tell_pod(
+                placed.pod, placed.pod_uid, reason, message, write.name, write.uid, decision
+            )
+
+    # --- releases -------------------------------------------------------------------------------------------
+
+    async def _release(self, release: Release) -> None:
+        try:
+            result = await self._writer.release(release)
+            self._metrics.releases.labels(result.outcome.value).inc()
+            log.info(
+                "released",
+                claim=f"{release.namespace}/{release.name}",
+                why=release.reason,
+                outcome=result.outcome.value,
+                problem=result.message,
+            )
+            if result.outcome is Outcome.FORBIDDEN:
+                self._pause(FORBIDDEN_PAUSE, result.message)
+            if result.outcome is not Outcome.WRITTEN:
+                # The watch shows what changed; until it does, asking again would give the same answer.
+                await self._rest(1.0)
+        finally:
+            self._releasing.discard(release.uid)
+
+    async def _rest(self, seconds: float) -> None:
+        """Sleep, but not through the end of the process."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._stopping.wait()
+
+
+def _end(engine: Engine, writes: Iterable[ClaimWrite], results: Iterable[Result]) -> None:
+    for write, result in zip(writes, results, strict=True):
+        if not engine.awaits(write):
+            # The claim was deallocated and decided on again, before the last write of the pod ended.
+            continue
+        if result.outcome is Outcome.WRITTEN:
+            engine.confirm(result.uid, result.resource_version, result.attempt)
+        elif result.outcome is Outcome.UNKNOWN:
+            engine.doubt(result.uid)
+        elif result.outcome is Outcome.REJECTED:
+            engine.reject(result.uid, result.attempt)
+        else:
+            engine.forget(result.uid, result.attempt)

@@ -1,0 +1,83 @@
+"""The client for writes to claims. It refuses to write if the decision behind a write may be outdated.
+
+The lease is checked by the local clock before each write (`writer`). That is not enough in two cases:
+
+* **etcd was restored from a backup.** Devices are held by claims that memory does not know. Therefore nothing
+  is written while a watch is interrupted: the next list shows the contradiction, which ends the process. If
+  the API server was not restarted, its watches continue. Then the answer to a write is the first sign: its
+  resourceVersion is lower than one that was seen before. An allocation takes two writes, and the first one
+  allocates nothing.
+* **The machine was paused**, with its clocks, and another replica is the leader now. The answer to the first
+  write contains the server's time. If the last renewal is too old by that time, the second write waits for
+  another renewal, or for the news that the lease is lost. If the pause comes between the two writes, the new
+  leader has counted the devices of the claim's record as held, or has changed the claim.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import Any, Protocol
+
+from sharing_affinity.runtime.kube.client import Client, Login, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.runtime.process.clock import elapsed
+
+
+class Lease(Protocol):
+    """The part of leader election that this client uses."""
+
+    @property
+    def leading(self) -> bool: ...
+
+    @property
+    def renewed(self) -> float: ...
+
+    def outlived(self, server_time: float) -> bool: ...
+
+
+class ClaimsClient(Client):
+    """Reads like any client. ``failed`` ends this process. It is set when a write shows that the API server
+    went back to an earlier state. Once it is set, nothing is written."""
+
+    def __init__(
+        self,
+        login: Login,
+        *,
+        lease: Lease,
+        feeds: Sequence[Reflector],
+        failed: asyncio.Future[None],
+        clock: Callable[[], float] = elapsed,
+    ) -> None:
+        super().__init__(login)
+        self._lease, self._feeds, self._failed, self._clock = lease, feeds, failed, clock
+
+    async def request(self, method: str, path: str, **options: Any) -> Any:
+        """See `Client.request`."""
+        delivered = next((feed.delivered for feed in self._feeds if feed.kind is CLAIMS), 0)
+        answer = await super().request(method, path, **options)
+        if method != "GET":
+            version, before = (claim["metadata"]["resourceVersion"] for claim in (answer, options["body"]))
+            # The answer to a write without an effect has the previous version.
+            if version != before and int(version) <= delivered and not self._failed.done():
+                sign = f"a claim was written at resourceVersion {version}, after {delivered} had been read"
+                self._failed.set_exception(RestoredError(sign))
+        return answer
+
+    async def exchange(self, method: str, path: str, data: bytes | None = None, **options: Any) -> bytes:
+        """See `Client.exchange`. Raises `NoAnswerError` with the reason if the write is not allowed."""
+        if method != "GET":
+            await self._leading()
+            if self._failed.done():
+                raise NoAnswerError("this process is about to end", sent=False)
+            if interrupted := [feed.kind.kind for feed in self._feeds if feed.interrupted]:
+                raise NoAnswerError(f"the watch of {', '.join(interrupted)} is interrupted", sent=False)
+        return await super().exchange(method, path, data, **options)
+
+    async def _leading(self) -> None:
+        asked = self._clock()
+        while self._lease.outlived(self.server_time) and self._lease.renewed <= asked:
+            if not self._lease.leading:
+                raise NoAnswerError("the lease ran out while this machine was paused", sent=False)
+            await asyncio.sleep(0.05)

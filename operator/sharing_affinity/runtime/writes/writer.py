@@ -1,0 +1,429 @@
+"""Writes allocations to claims, and reports how each write ended.
+
+An allocation takes two requests:
+
+1. A change of the metadata adds the record with a new attempt id, and the finalizer that makes
+   kube-controller-manager deallocate the claim later.
+2. A change of the status adds the allocation and the reservation for the pod, provided that the claim has not
+   changed since the first request.
+
+Before each request the lease is checked. The deadline of a request is never after the end of the lease. A
+write without an answer is settled by :mod:`lost_writes`.
+
+Each namespace has a limit of concurrent writes. So a slow webhook for one namespace does not delay the
+others.
+
+Claims are raw JSON here, so that unknown fields and the nulls of opaque parameters are returned unchanged.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+from random import Random
+from typing import Any, Final
+from weakref import WeakValueDictionary
+
+import structlog
+
+from sharing_affinity.api import names, quantity
+from sharing_affinity.api.decoding import decode
+from sharing_affinity.api.record import encode
+from sharing_affinity.engine import ClaimWrite, Release
+from sharing_affinity.runtime.kube import wire
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
+from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.runtime.process.pacing import Pacer
+
+BINDING_HINT: Final = "resourceclaims/binding"
+
+log = structlog.get_logger("writer")
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The result of a write. ``resource_version`` is the claim's new one, if known. ``attempt`` is the id in
+    the record."""
+
+    uid: str
+    outcome: Outcome
+    message: str = ""
+    resource_version: str = ""
+    attempt: str = ""
+
+
+class Writer:
+    """``budget`` returns the maximum seconds for a write within the lease (0 or less: no write).
+    ``concurrency`` is the limit of writes in progress for each namespace."""
+
+    def __init__(
+        self,
+        client: Client,
+        *,
+        budget: Callable[[], float],
+        pacer: Pacer,
+        new_id: Callable[[], str],
+        random: Random,
+        concurrency: int = 16,
+        timeout: float = 8.0,
+    ) -> None:
+        self._client, self._budget, self._pacer = client, budget, pacer
+        self._new_id, self._random = new_id, random
+        self._concurrency, self._timeout = concurrency, timeout
+        self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+
+    def _slot(self, namespace: str) -> asyncio.Semaphore:
+        return self._slots.setdefault(namespace, asyncio.Semaphore(self._concurrency))
+
+    async def write(self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True) -> Result:
+        """Write an allocation, as long as it is ``wanted``."""
+        attempt = self._new_id()
+        async with self._slot(order.namespace):
+            return replace(await self._write(order, attempt, wanted), attempt=attempt)
+
+    async def _write(self, order: ClaimWrite, attempt: str, wanted: Callable[[], bool]) -> Result:
+        try:
+            prepared = await self._step(lambda within: self._prepare(order, attempt, within), wanted)
+        except _Ended as ended:
+            return Result(order.uid, ended.outcome, ended.message)
+        except NoAnswerError as error:
+            # The second request was not sent, so this attempt cannot allocate the claim.
+            return Result(order.uid, Outcome.RETRY, str(error))
+        if prepared["metadata"]["uid"] != order.uid:
+            return Result(order.uid, Outcome.GONE)
+        status = prepared.get("status") or {}
+        if status.get("allocation"):
+            return Result(order.uid, Outcome.TAKEN)
+        changed = {**status, "allocation": order.allocation, "reservedFor": [order.reserved_for]}
+        tries = 0
+
+        def put(within: float) -> Awaitable[Any]:
+            nonlocal tries
+            tries += 1
+            return self._put_status({**prepared, "status": changed}, within)
+
+        # aiohttp or a proxy may have repeated a request. Then the answer is about the repetition, and the
+        # allocation may have been stored before.
+        try:
+            written = await self._step(put, wanted)
+        except _Ended as ended:
+            doubtful = (Outcome.CONFLICT, Outcome.RETRY, Outcome.NO_LEASE) if tries else ()
+            outcome = Outcome.UNKNOWN if ended.outcome in doubtful else ended.outcome
+            return Result(order.uid, outcome, ended.message)
+        except NoAnswerError as error:
+            outcome = Outcome.UNKNOWN if error.sent or tries > 1 else Outcome.RETRY
+            return Result(order.uid, outcome, str(error))
+        return await self._judge(order, written)
+
+    async def refute(self, namespace: str, name: str, uid: str) -> bool:
+        """Make sure that no lost write on this claim can still succeed.
+
+        Returns true if the claim has no allocation, or was deleted. Returns false if the claim has an
+        allocation. Raises `ApiError` or `NoAnswerError` if the outcome is still unknown.
+        """
+        async with self._slot(namespace):
+            for _ in range(10):
+                found = await self._get(namespace, name)
+                if found is None or found["metadata"]["uid"] != uid:
+                    return True
+                if (found.get("status") or {}).get("allocation"):
+                    return False
+                try:
+                    await self._remove_record(found)
+                    return True
+                except ApiError as error:
+                    if error.status == 404:
+                        return True
+                    if error.status != 409:
+                        raise
+            raise NoAnswerError(f"claim {namespace}/{name} changes too often")
+
+    async def disown(self, claim: Mapping[str, Any]) -> None:
+        """Remove the record from a claim and keep its allocation. Raises `ApiError` (409 if the claim has
+        changed) or `NoAnswerError`."""
+        await self._drop_record(claim, list(claim["metadata"].get("finalizers") or ()))
+
+    async def release(self, order: Release) -> Result:
+        """Take the next step to free an allocation: remove the reservation, or else the allocation, the
+        record and the finalizer."""
+        async with self._slot(order.namespace):
+            try:
+                return await self._release(order)
+            except _Ended as ended:
+                return Result(order.uid, ended.outcome, ended.message)
+            except ApiError as error:
+                # The allocation is cleared, but the claim has changed again. The record is removed later.
+                return Result(order.uid, Outcome.WRITTEN, str(error))
+            except NoAnswerError as error:
+                return Result(order.uid, Outcome.RETRY, str(error))
+
+    async def _release(self, order: Release) -> Result:
+        found = await self._step(partial(self._fetch, order.namespace, order.name))
+        if found is None or found["metadata"]["uid"] != order.uid:
+            return Result(order.uid, Outcome.GONE)
+        status = dict(found.get("status") or {})
+        if found["metadata"]["resourceVersion"] != order.resource_version or not status.get("allocation"):
+            return Result(order.uid, Outcome.CONFLICT, "the claim has changed")
+        reservations = status.pop("reservedFor", None) or []
+        if any(entry["uid"] not in order.pods for entry in reservations):
+            return Result(order.uid, Outcome.CONFLICT, "the claim is in use")
+        # Read the pods after the claim: a later change of a pod also changes the claim, or finds it changed.
+        for uid, name in order.pods.items():
+            pods = await self._step(partial(self._pods_named, order.namespace, name))
+            if any(pod["metadata"]["uid"] == uid and _may_be_bound(pod) for pod in pods):
+                return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
+        if not reservations:
+            del status["allocation"]
+        written = await self._step(lambda within: self._put_status({**found, "status": status}, within))
+        if not reservations:
+            await self._remove_record(written)
+        return Result(order.uid, Outcome.WRITTEN, "reservation removed" if reservations else "")
+
+    async def _judge(self, order: ClaimWrite, stored: Mapping[str, Any]) -> Result:
+        """Compare the stored allocation with the one that was sent."""
+        version = stored["metadata"]["resourceVersion"]
+        allocation = (stored.get("status") or {}).get("allocation")
+        if not same_devices(order.allocation, allocation):
+            return Result(order.uid, Outcome.TAKEN, "allocated by somebody else", version)
+        lost = missing_fields(order.allocation, allocation)
+        if not lost:
+            return Result(order.uid, Outcome.WRITTEN, "", version)
+        message = "the API server dropped " + ", ".join(lost) + ": a feature gate that is needed is off"
+        log.error("fields dropped", claim=f"{order.namespace}/{order.name}", fields=lost)
+        ours = ("allocation", "reservedFor")
+        status = {key: value for key, value in (stored.get("status") or {}).items() if key not in ours}
+        try:
+            cleared = await self._step(lambda within: self._put_status({**stored, "status": status}, within))
+            await self._remove_record(cleared)
+        except (_Ended, ApiError, NoAnswerError) as error:
+            # The allocation stays, and holds its device like any other.
+            return Result(order.uid, Outcome.WRITTEN, f"{message}; it could not be cleared: {error}", version)
+        return Result(order.uid, Outcome.DROPPED, message, version)
+
+    async def _prepare(self, order: ClaimWrite, attempt: str, within: float) -> Any:
+        record = encode(order.record.with_attempt(attempt))
+        return await self._change_metadata(
+            order.namespace,
+            order.name,
+            order.uid,
+            order.resource_version,
+            {names.RECORD_ANNOTATION: record},
+            list(dict.fromkeys((*order.finalizers, names.DELETE_PROTECTION_FINALIZER))),
+            within,
+        )
+
+    async def _change_metadata(
+        self,
+        namespace: str,
+        name: str,
+        uid: str,
+        version: str,
+        annotations: Mapping[str, str | None],
+        finalizers: list[str],
+        within: float,
+    ) -> Any:
+        """Set annotations (None removes one) and finalizers, if the claim has this uid and resourceVersion.
+
+        This is a patch. If the server refuses it because JSON would change the claim's opaque parameters, the
+        protobuf form is used.
+        """
+        path = CLAIMS.item(namespace, name)
+        try:
+            return await self._client.request(
+                "PATCH",
+                path,
+                content_type=MERGE_PATCH,
+                body={
+                    "metadata": {
+                        "uid": uid,
+                        "resourceVersion": version,
+                        "finalizers": finalizers,
+                        "annotations": annotations,
+                    }
+                },
+                within=within,
+            )
+        except ApiError as error:
+            if (
+                error.status != 422
+                or "spec: Invalid value" not in str(error)
+                or "immutable" not in str(error)
+            ):
+                raise
+        body = await self._client.exchange("GET", path, accept=wire.MEDIA_TYPE, within=within)
+        found = wire.read_metadata(body)
+        if (found.uid, found.resource_version) != (uid, version):
+            raise ApiError(409, "Conflict", "the claim has changed")
+        text = await self._client.exchange(
+            "PUT",
+            path,
+            wire.with_metadata(body, annotations, finalizers),
+            content_type=wire.MEDIA_TYPE,
+            within=within,
+        )
+        return decode(text)
+
+    async def _put_status(self, claim: Mapping[str, Any], within: float) -> Any:
+        # The subresource changes only the status, and the server keeps the managed fields. So the rest of the
+        # metadata is left out, which saves half of the bytes.
+        meta = claim["metadata"]
+        identity = {key: meta[key] for key in ("namespace", "name", "uid", "resourceVersion")}
+        return await self._client.request(
+            "PUT",
+            CLAIMS.item(meta["namespace"], meta["name"], "status"),
+            body={
+                "apiVersion": CLAIMS.group_version,
+                "kind": CLAIMS.kind,
+                "metadata": identity,
+                "status": claim["status"],
+            },
+            within=within,
+        )
+
+    async def _get(self, namespace: str, name: str) -> Any:
+        await self._pacer.wait()
+        return await self._fetch(namespace, name, self._timeout)
+
+    async def _fetch(self, namespace: str, name: str, within: float) -> Any:
+        try:
+            return await self._client.request("GET", CLAIMS.item(namespace, name), within=within)
+        except ApiError as error:
+            if error.status == 404:
+                return None
+            raise
+
+    async def _pods_named(self, namespace: str, name: str, within: float) -> Any:
+        """Find a pod by name, with a list: the operator has no permission to get pods."""
+        path, only = replace(PODS, within=namespace).path, {"fieldSelector": f"metadata.name={name}"}
+        return (await self._client.request("GET", path, params=only, within=within))["items"]
+
+    async def _remove_record(self, claim: Mapping[str, Any]) -> Any:
+        """Remove the record and the finalizer from an unallocated claim, if the claim has not changed.
+
+        If there is no record, the claim has changed since any lost write, and nothing has to be done.
+        """
+        meta = claim["metadata"]
+        if names.RECORD_ANNOTATION not in (meta.get("annotations") or {}):
+            return claim
+        kept = [name for name in meta.get("finalizers") or () if name != names.DELETE_PROTECTION_FINALIZER]
+        return await self._drop_record(claim, kept)
+
+    async def _drop_record(self, claim: Mapping[str, Any], finalizers: list[str]) -> Any:
+        meta = claim["metadata"]
+        await self._pacer.wait()
+        return await self._change_metadata(
+            meta["namespace"],
+            meta["name"],
+            meta["uid"],
+            meta["resourceVersion"],
+            {names.RECORD_ANNOTATION: None},
+            finalizers,
+            self._timeout,
+        )
+
+    async def _step(
+        self, send: Callable[[float], Awaitable[Any]], wanted: Callable[[], bool] = lambda: True
+    ) -> Any:
+        """Send a request within the lease. Repeat it while the server answers that it is overloaded."""
+        for attempt in range(4):
+            await self._pacer.wait()
+            within = min(self._timeout, self._budget())
+            if within <= 0:
+                raise _Ended(Outcome.NO_LEASE, "the lease does not cover a write now")
+            if not wanted():
+                why = "the devices were given back to kube-scheduler, or another replica has led since"
+                raise _Ended(Outcome.RETRY, why)
+            try:
+                return await send(within)
+            except ApiError as error:
+                if error.status != 429 or attempt == 3:
+                    raise _Ended(*classify(error)) from error
+                await asyncio.sleep(min(error.retry_after or 0.5, 5.0) * (1 + self._random.random() / 2))
+        raise AssertionError("unreachable")
+
+
+class _Ended(Exception):  # noqa: N818 - an early end, not an error
+    def __init__(self, outcome: Outcome, message: str) -> None:
+        super().__init__(message)
+        self.outcome, self.message = outcome, message
+
+
+def classify(error: ApiError) -> tuple[Outcome, str]:
+    """The outcome for an error of the API server."""
+    text = "; ".join((error.message, *(cause for cause in error.causes if cause not in error.message)))
+    if error.status == 404:
+        # This is also the answer while the namespace is being deleted.
+        return Outcome.GONE, text
+    if error.status == 409:
+        return Outcome.CONFLICT, text
+    if error.status == 429:
+        return Outcome.RETRY, text
+    if error.status == 403 and "is being terminated" in text:
+        return Outcome.GONE, text
+    if error.status == 403 and ("admission webhook" in text or "denied request" in text):
+        # A policy refuses this allocation; others may pass.
+        return Outcome.REJECTED, text
+    if error.status in (401, 403) or (error.status == 422 and BINDING_HINT in text):
+        # Granular authorization answers 422 instead of 403.
+        return Outcome.FORBIDDEN, text
+    return Outcome.REJECTED, text
+
+
+def _may_be_bound(pod: Mapping[str, Any]) -> bool:
+    """Whether a pod has a node or is nominated for one, so that kube-scheduler may bind it."""
+    return bool(pod["spec"].get("nodeName") or (pod.get("status") or {}).get("nominatedNodeName"))
+
+
+def same_devices(sent: Mapping[str, Any], stored: Mapping[str, Any] | None) -> bool:
+    """Whether the stored allocation is the one that was sent: the same requests, devices and shares."""
+    return stored is not None and _identity(sent) == _identity(stored)
+
+
+def _identity(allocation: Mapping[str, Any]) -> tuple[tuple[str | None, ...], ...]:
+    results = (allocation.get("devices") or {}).get("results") or ()
+    return tuple(
+        tuple(result.get(field) for field in ("request", "driver", "pool", "device", "shareID"))
+        for result in results
+    )
+
+
+def missing_fields(sent: Any, stored: Any, path: str = "allocation") -> list[str]:
+    """The paths of fields that were sent and are not stored. Quantities are compared by value.
+
+    A missing allocationTimestamp is accepted: then its feature gates are off, and no component uses it.
+    """
+    if isinstance(sent, Mapping):
+        if not isinstance(stored, Mapping):
+            return [path] if sent else []
+        found: list[str] = []
+        for key, value in sent.items():
+            if key == "parameters":
+                # Opaque parameters are returned as sent, nulls included.
+                if value != stored.get(key):
+                    found.append(f"{path}.{key}")
+            elif path == "allocation" and key == "allocationTimestamp" and stored.get(key) is None:
+                continue
+            else:
+                found.extend(missing_fields(value, stored.get(key), f"{path}.{key}"))
+        return found
+    if isinstance(sent, list | tuple):
+        if not sent and stored is None:
+            return []
+        if not isinstance(stored, list) or len(stored) != len(sent):
+            return [path]
+        return [
+            lost
+            for index, (one, other) in enumerate(zip(sent, stored, strict=True))
+            for lost in missing_fields(one, other, f"{path}[{index}]")
+        ]
+    if sent == stored or (sent in (None, "", False) and stored is None):
+        return []
+    if ".consumedCapacity." in path and isinstance(sent, str) and isinstance(stored, str):
+        try:
+            return [] if quantity.parse(sent) == quantity.parse(stored) else [path]
+        except quantity.QuantityError:
+            return [path]
+    return [path]

@@ -1,0 +1,33 @@
+"""The leader's report in its Lease."""
+
+from __future__ import annotations
+
+import pytest
+
+from sharing_affinity import __version__
+from sharing_affinity.engine import Options
+from sharing_affinity.runtime.leader.leader_report import ANNOTATION, Leader, decode, encode
+
+OPTIONS = Options(False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True)
+
+
+def lease(holder, written):
+    return {"metadata": {"annotations": written}, "spec": {"holderIdentity": holder}}
+
+
+@pytest.mark.parametrize("holder", ["one", ""])
+def test_settings_are_read_as_written_also_after_a_release(holder):
+    found = decode(lease(holder, encode("one", OPTIONS, ["blind"])))
+    assert found == Leader(holder, False, __version__, OPTIONS, ("blind",))
+
+
+@pytest.mark.parametrize(
+    "written",
+    [
+        encode("before", OPTIONS, []),
+        {},
+        *({ANNOTATION: text} for text in ("{", "[]", '{"identity": "one"}')),
+    ],
+)
+def test_a_report_of_another_process_or_a_damaged_one_is_ignored(written):
+    assert decode(lease("one", written)) == Leader("one")

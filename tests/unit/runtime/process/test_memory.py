@@ -1,0 +1,53 @@
+"""The process's memory limit, as containers and hosts show it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from sharing_affinity.runtime.process import memory
+
+MIB = 1 << 20
+
+
+@pytest.mark.parametrize(
+    ("cgroup", "files", "expected"),
+    [
+        pytest.param("0::/\n", {"memory.max": 512 * MIB}, 512 * MIB, id="v2 in a container"),
+        pytest.param(
+            "0::/kubepods/pod1/c1\n",
+            {"kubepods/memory.max": 300 * MIB, "kubepods/pod1/c1/memory.max": "max"},
+            300 * MIB,
+            id="v2 on a host: limits above count",
+        ),
+        pytest.param(
+            "4:memory:/kubepods/c1\n0::/\n",
+            {"memory/memory.limit_in_bytes": 512 * MIB},
+            512 * MIB,
+            id="v1 in a container: the path is the host's",
+        ),
+        pytest.param(
+            "5:cpu:/a\n4:blkio,memory:/a\n",
+            {"memory/memory.limit_in_bytes": 2**63 - 4096, "memory/a/memory.limit_in_bytes": 400 * MIB},
+            400 * MIB,
+            id="v1 on a host",
+        ),
+    ],
+)
+def test_the_lowest_cgroup_limit_counts(
+    tmp_path: Path, cgroup: str, files: dict[str, int | str], expected: int
+) -> None:
+    (tmp_path / "proc/self").mkdir(parents=True)
+    (tmp_path / "proc/self/cgroup").write_text(cgroup)
+    for name, value in files.items():
+        file = tmp_path / "sys/fs/cgroup" / name
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(f"{value}\n")
+    assert memory.limit(tmp_path) == expected
+    assert memory.budget(tmp_path) == expected // 4
+
+
+def test_without_a_limit_physical_memory_counts(tmp_path: Path) -> None:
+    assert memory.limit(tmp_path) > 64 * MIB
+    assert 32 * MIB <= memory.budget(tmp_path) <= 512 * MIB

@@ -1,0 +1,72 @@
+"""The conditions of a SharingAffinityDriver."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from sharing_affinity.engine import DriverStatus
+from sharing_affinity.runtime.reporting.driver_conditions import driver_view
+
+READY = DriverStatus(
+    name="nic.example.com",
+    uid="uid",
+    generation=3,
+    accepted=True,
+    accepted_reason="Compiles",
+    accepted_message="",
+    failures=(),
+    fenced=True,
+    settling=False,
+    pools=2,
+    devices=16,
+    withheld=(),
+    overridden=(),
+)
+
+
+def shown(status: DriverStatus, *, rules_served: bool = True) -> dict[str, str]:
+    """``condition: status reason``."""
+    view = driver_view(status, rules_served=rules_served)
+    assert {condition["observedGeneration"] for condition in view["conditions"]} == {3}
+    return {
+        condition["type"]: f"{condition['status']} {condition['reason']}" for condition in view["conditions"]
+    }
+
+
+@pytest.mark.parametrize(
+    ("change", "fenced", "ready"),
+    [
+        ({}, "True DevicesTainted", "True PoolsReady"),
+        ({"pools": 0, "devices": 0}, "True DevicesTainted", "False NoPools"),
+        ({"fenced": False}, "False RuleMissing", "False Unfenced"),
+        ({"settling": True}, "True DevicesTainted", "False Settling"),
+        ({"withheld": (("a", "Incomplete", "1 of 2"),)}, "True DevicesTainted", "False Incomplete"),
+    ],
+)
+def test_progress(change: dict[str, object], fenced: str, ready: str) -> None:
+    found = shown(replace(READY, **change))  # type: ignore[arg-type]
+    assert found == {
+        "Accepted": "True Compiles",
+        "Fenced": fenced,
+        "Ready": ready,
+        "ExtractorsHealthy": "True Healthy",
+        "KeysConsistent": "True EqualKeys",
+    }
+
+
+def test_a_server_without_rules_says_what_to_do() -> None:
+    status = replace(READY, fenced=False)
+    assert shown(status, rules_served=False)["Fenced"] == "False RulesNotServed"
+    fenced = driver_view(status, rules_served=False)["conditions"][1]
+    assert "Upgrade to Kubernetes 1.37" in fenced["message"]
+
+
+def test_extractors_that_the_driver_publishes_are_named() -> None:
+    view = driver_view(replace(READY, overridden=("n1", "n2")), rules_served=True)
+    overridden = view["conditions"][-1]
+    assert (overridden["type"], overridden["status"]) == ("Overridden", "True")
+    assert (
+        "2 of 2 pools publish extractors of their own, which have priority: n1, n2" in overridden["message"]
+    )

@@ -1,0 +1,111 @@
+"""A standby follows the cluster, and does no more work than necessary."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from harness import objects as o
+from harness.controllers import controller
+from harness.worlds import nics
+from structlog.testing import capture_logs
+
+from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.runtime.kube.kinds import FEEDS, METADATA
+from sharing_affinity.runtime.kube.reflector import Removal, Upsert
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.reporter import Shown
+
+
+async def test_a_standby_stores_nothing_that_it_does_not_show() -> None:
+    tested = controller()
+    turns = 0
+    look = tested.reporting.stand_by
+
+    def count() -> None:
+        nonlocal turns
+        turns += 1
+        look()
+
+    tested.reporting.stand_by = count  # type: ignore[method-assign]
+    task = asyncio.create_task(tested.run())
+    for raw in (o.metadata_slice(), o.device_slice()):
+        kind = next(kind for kind in FEEDS if kind.kind == raw["kind"])
+        meta = raw["metadata"]
+        await tested.deliver(kind, [Upsert(raw), Removal(raw["kind"], "", meta["name"], meta["uid"])])
+    await tested.ask(lambda engine: None)
+    await asyncio.sleep(1.2)
+    turns = 0
+    await asyncio.sleep(1.0)
+    task.cancel()
+    await asyncio.wait([task], timeout=2)
+
+    assert turns < 10
+    assert tested.reporting.rests() == float("inf")
+
+
+async def test_slices_with_failing_extractors_are_counted_by_their_stored_condition() -> None:
+    metrics = Metrics()
+    reporting = controller(metrics=metrics).reporting
+    raw = o.metadata_slice()
+    failing = {"type": "ExtractorsHealthy", "status": "False"}
+    counted = []
+    for change in (
+        Upsert({**raw, "status": {"conditions": [failing]}}),
+        Upsert({**raw, "status": {"conditions": [{**failing, "status": "True"}]}}),
+        Upsert({**raw, "status": {"conditions": [failing]}}),
+        Removal(raw["kind"], "", raw["metadata"]["name"], raw["metadata"]["uid"]),
+    ):
+        reporting.observed(METADATA, [change])
+        counted.append(metrics.failing_slices._value.get())
+
+    assert counted == [1, 0, 1, 0]
+
+
+def test_an_unreconstructable_device_is_logged_once_with_its_claims() -> None:
+    w = nics()
+    for name, subnet in (("one", "A"), ("two", "B")):
+        w.show(o.allocated(o.claim(name, subnet), "eth1"))
+    reporting = controller(w.engine).reporting
+    pool = (o.DRIVER, "node-a")
+    with capture_logs() as log:
+        for _ in range(2):
+            reporting.show(Shown({pool: w.engine.lock_table([pool])}))
+        w.gone("ResourceClaim", "two", "default")
+        reporting.show(Shown({pool: w.engine.lock_table([pool])}))
+
+    warnings = [line for line in log if line["log_level"] == "warning"]
+    assert [(line["device"], line["claims"]) for line in warnings] == [
+        (f"{o.DRIVER}/node-a/eth1", ["default/one", "default/two"])
+    ]
+    assert "A" not in warnings[0]["reason"].split()
+
+
+class Told:
+    """Takes views and Events, and keeps what Events are about."""
+
+    def __init__(self) -> None:
+        self.names: list[str] = []
+
+    def emit(self, about: Any, *_: object) -> None:
+        self.names.append(about.name)
+
+    def lead(self, *_: object) -> None: ...
+
+
+@pytest.mark.parametrize(("later", "told"), [(20.0, ["breach"]), (40.0, [])])
+async def test_a_fence_breach_without_a_leader_is_reported(later: float, told: list[str]) -> None:
+    """The leader has died, and its lease has still to run out."""
+    engine, everything, now = Engine(Options()), Told(), 1000.0
+    clock: Callable[[], float] = lambda: now  # noqa: E731
+    reporting = controller(recorder=everything, views=everything, clock=clock).reporting
+    claim = o.claim("breach", "A")
+    for raw in (o.metadata_slice(), o.device_slice(), claim, o.allocated(claim)):
+        engine.observe(Applied(raw), now)
+    reporting.noticed(engine.notices(), leading=False)
+    now += later
+    reporting.lead(())
+
+    assert everything.names == told

@@ -1,0 +1,271 @@
+"""Only the leader writes views, and views of existing pools stay."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import datetime
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any, cast
+
+import pytest
+from harness.controllers import until
+
+from sharing_affinity.engine import DeviceLock, DeviceState, Holder, PoolId, PoolLocks, SliceStatus
+from sharing_affinity.runtime.kube import client
+from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.reporting import views
+from sharing_affinity.runtime.reporting.views import Views, view_name
+
+DRIVER = "net.example.com"
+POOLS = [f"node-{number}" for number in range(50)]
+
+
+class Server:
+    """Keeps views by their pools. ``between`` is called before every request."""
+
+    def __init__(self, **stored: PoolLocks) -> None:
+        self.views = {pool: view_body(pool, views.pool_status(locks)) for pool, locks in stored.items()}
+        self.asked: list[tuple[str, str]] = []
+        self.between: Callable[[], None] = lambda: None
+
+    async def request(self, method: str, path: str, body: Any = None, params: Any = None, **_: Any) -> Any:
+        self.between()
+        await asyncio.sleep(0)
+        name = path.partition("/sharingaffinitypools/")[2].partition("/")[0]
+        pool = next((pool for pool in (*self.views, *POOLS) if view_name(*pool_id(pool)) == name), "")
+        self.asked.append((method, pool))
+        if method == "PATCH":
+            view = self.views.setdefault(pool, view_body(pool))
+            view["status"] = body.get("status", view["status"])
+            return view
+        if method == "DELETE":
+            return self.views.pop(pool)
+        begin = int(params.get("continue", 0))
+        end = begin + int(params["limit"])
+        more = {"continue": str(end)} if end < len(self.views) else {}
+        return {"metadata": more, "items": list(self.views.values())[begin:end]}
+
+
+def view_body(pool: str, status: Any = None) -> dict[str, Any]:
+    return {"spec": {"driver": DRIVER, "pool": pool}, "status": status}
+
+
+class Lead:
+    leading = True
+
+
+def locks(pool: str) -> PoolLocks:
+    return PoolLocks(DRIVER, pool, 1, pool, True, "Joined", "", (), ())
+
+
+def pool_id(pool: str) -> PoolId:
+    return (DRIVER, pool)
+
+
+@asynccontextmanager
+async def running(server: Server, lead: Lead) -> AsyncIterator[Views]:
+    views = Views(
+        cast(Any, server),
+        pacer=Pacer(1000, 1000),
+        wall=lambda: datetime.datetime.now(datetime.UTC),
+        leading=lambda: lead.leading,
+        interval=0.001,
+    )
+    task = asyncio.create_task(views.run())
+    yield views
+    task.cancel()
+    await asyncio.wait([task])
+
+
+async def test_a_former_leader_writes_no_views() -> None:
+    """A late view would replace that of the new leader, which writes each view only once."""
+    server, lead = Server(), Lead()
+
+    def lose() -> None:
+        lead.leading = False
+
+    server.between = lose
+    async with running(server, lead) as views:
+        views.show_pools(map(pool_id, POOLS), map(locks, POOLS))
+        await until(lambda: server.asked)
+        await asyncio.sleep(0.05)
+        assert {name for _, name in server.asked} == {"node-0"}
+
+        # The replica leads again, and gets all states again.
+        server.between, lead.leading = lambda: None, True
+        await asyncio.sleep(0.05)
+        assert {name for _, name in server.asked} == {"node-0"}
+
+
+async def test_a_new_leader_writes_only_views_that_are_outdated() -> None:
+    """A large cluster has thousands of views, and few of them change from one leader to the next."""
+    old = dataclasses.replace(locks("changed"), message="old")
+    server = Server(same=locks("same"), changed=old, deleted=locks("deleted"))
+    async with running(server, Lead()) as views:
+        present = ["same", "changed"]
+        views.lead(map(pool_id, present))
+        views.show_pools(map(pool_id, present), map(locks, present))
+        await until(lambda: len(server.views) == 2 and len(server.asked) == 3)
+        await asyncio.sleep(0.05)
+    assert sorted(server.asked) == [("DELETE", "deleted"), ("GET", ""), ("PATCH", "changed")]
+
+
+async def test_a_new_leader_reads_the_views_of_a_large_cluster_in_pages() -> None:
+    every = [f"rack-{number}" for number in range(600)]
+    server = Server(**{pool: locks(pool) for pool in every})
+    async with running(server, Lead()) as views:
+        views.lead(map(pool_id, every))
+        views.show_pools(map(pool_id, every), map(locks, every))
+        await until(lambda: not views._pools)
+    assert server.asked == [("GET", ""), ("GET", "")]
+
+
+async def test_a_write_that_fails_in_the_next_term_brings_no_deleted_pool_back() -> None:
+    """The API server was away, so the lease was lost, and the pool was deleted before it was held again."""
+    server = Server(deleted=locks("deleted"))
+    async with running(server, Lead()) as views:
+
+        def fail() -> None:
+            server.between = lambda: None
+            views.lead([])
+            raise client.NoAnswerError("no answer in 30.0 s")
+
+        server.between = fail
+        views.show_pools([pool_id("deleted")], [locks("deleted")])
+        await until(lambda: ("GET", "") in server.asked)
+        await asyncio.sleep(0.05)
+    assert server.asked == [("GET", ""), ("DELETE", "deleted")]
+
+
+async def test_views_of_many_pools_do_not_block_the_control_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    """One rule may concern every pool of the cluster, and change none of their views."""
+    seen: list[int] = []
+    turns = 0
+
+    async def unchanged(*_: object) -> None:
+        seen.append(turns)
+
+    async def others() -> None:
+        nonlocal turns
+        while True:
+            turns += 1
+            await asyncio.sleep(0)
+
+    task = asyncio.create_task(others())
+    async with running(Server(), Lead()) as views:
+        monkeypatch.setattr(views, "_pool", unchanged)
+        views.show_pools(map(pool_id, POOLS), map(locks, POOLS))
+        await until(lambda: len(seen) == len(POOLS))
+    task.cancel()
+    assert len(set(seen)) == len(POOLS)
+
+
+def holder(number: int) -> Holder:
+    return Holder("ns", f"claim-{number}", f"uid-{number}", "nic", f"share-{number}", (("subnet", "a"),), ())
+
+
+def pool(**changes: Any) -> PoolLocks:
+    held = tuple(holder(number) for number in range(20))
+    fields: dict[str, Any] = {
+        "driver": "nic.sharingaffinity.dev",
+        "pool": "node-a",
+        "generation": 3,
+        "node": "node-a",
+        "status": True,
+        "reason": "Joined",
+        "message": "",
+        "extractors": (("subnet", "object.subnet"),),
+        "devices": (
+            DeviceLock("eth1", DeviceState.CLEAN, (), (), (("slots", "0", "16"),)),
+            DeviceLock("eth2", DeviceState.LOCKED, (("subnet", "a"),), held, (("slots", "20", "16"),)),
+            DeviceLock("eth10", DeviceState.UNRECONSTRUCTABLE, (), held[:1], (), "no keys"),
+        ),
+    }
+    return PoolLocks(**{**fields, **changes})
+
+
+def test_a_pool_view() -> None:
+    status = views.pool_status(pool())
+
+    assert status["summary"] == "eth2 subnet=a (20), eth10 Unreconstructable (1)"
+    assert status["counts"] == {"devices": 3, "clean": 1, "locked": 1, "blocked": 1, "holders": 21}
+    assert [device["name"] for device in status["devices"]] == ["eth2", "eth10", "eth1"]
+    locked = status["devices"][0]
+    assert locked["lock"] == {"subnet": "a"}
+    assert (len(locked["holders"]), locked["holderCount"]) == (16, 20)
+    assert locked["freeCapacity"] == {"slots": "0"}
+    assert status["devices"][2]["freeCapacity"] == {"slots": "16"}
+    assert status["conditions"][0] == {"type": "Usable", "status": "True", "reason": "Joined", "message": ""}
+
+
+@pytest.mark.parametrize("value", ["a", "\u20ac" * 10_000, "\0" * 10_000])
+def test_a_view_stays_below_the_limit_of_etcd(value: str) -> None:
+    """Names and values are the tenants' to choose. The server adds to it who wrote which field."""
+    held = tuple(Holder("n" * 63, "c" * 253, "u" * 36, "r" * 63, "s" * 36, (), ()) for _ in range(20))
+    keys = tuple((f"key{number}", value) for number in range(8))
+    capacity = tuple((f"{'d' * 63}/c{number}", "1", "2") for number in range(16))
+    many = [DeviceLock(f"eth{number}", DeviceState.LOCKED, keys, held, capacity) for number in range(2000)]
+    status = views.pool_status(pool(devices=tuple(many)))
+
+    assert len(client._encode("PATCH", "view", status)) < 2**20 * 3 / 4
+    assert len(status["devices"]) > 20
+    assert status["counts"]["devices"] == 2000
+    assert list(status["devices"][0]["lock"]) == [f"key{number}" for number in range(8)]
+
+
+def test_view_names_are_dns_names_and_unique() -> None:
+    names = {
+        views.view_name(*ids)
+        for ids in [
+            ("d.example.com", "p"),
+            ("d.example.com", "p/q"),
+            ("d.example.com", "p-q"),
+            ("d", "P_q"),
+            ("d", "x" * 300),
+        ]
+    }
+
+    assert len(names) == 5
+    for name in names:
+        assert len(name) <= 253
+        assert name == name.lower()
+        assert all(part.strip("-") == part and part for part in name.split(".")), name
+
+
+def test_a_condition_keeps_its_time_until_its_status_changes() -> None:
+    status = SliceStatus(True, "Compiled", "", False, "Unfenced", "eth1 carries no fence")
+    wanted = views.slice_conditions(status, 4)
+    stored = [
+        {"type": "Accepted", "status": "True", "lastTransitionTime": "old"},
+        {"type": "Joined", "status": "True", "lastTransitionTime": "old"},
+    ]
+
+    kept = views.keep_times(wanted, stored, "now")
+
+    assert [(c["type"], c["lastTransitionTime"]) for c in kept[:2]] == [
+        ("Accepted", "old"),
+        ("Joined", "now"),
+    ]
+    assert kept[1]["observedGeneration"] == 4
+
+
+def test_the_condition_keeps_failing_extractors_until_a_claim_uses_them() -> None:
+    """After a restart, pods that were placed elsewhere are not decided on again."""
+
+    def healthy(
+        failures: tuple[tuple[str, str], ...] | None, generation: int = 4, stored: tuple[Any, ...] = ()
+    ) -> dict[str, Any]:
+        status = SliceStatus(True, "Compiles", "", True, "Joined", "", 7, failures)
+        return views.slice_conditions(status, generation, stored)[-1]
+
+    failing = healthy((("subnet", "runtime"), ("vlan", "cost")))
+    assert (failing["type"], failing["status"]) == ("ExtractorsHealthy", "False")
+    assert "subnet (runtime), vlan (cost)" in failing["message"]
+    stored = ({**failing, "lastTransitionTime": "old"},)
+
+    assert healthy(None)["status"] == "True"
+    assert healthy(None, stored=stored) == failing
+    assert healthy((), stored=stored)["status"] == "True"
+    assert healthy(None, generation=5, stored=stored)["status"] == "True"

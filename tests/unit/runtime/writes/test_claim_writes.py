@@ -1,0 +1,179 @@
+"""What happens to pods and claims while an allocation is being written."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+
+from harness import objects as o
+from harness.controllers import Lead, controller, until
+
+from sharing_affinity.engine import Applied, ClaimWrite, Decision, Engine, Options, PodKey
+from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube.kinds import FEEDS, PODS
+from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.runtime.kube.reflector import Removal, Upsert
+from sharing_affinity.runtime.writes.writer import Result
+
+
+class Writer:
+    """A writer whose outcomes the test decides."""
+
+    def __init__(self) -> None:
+        self.asked: list[str] = []
+        self._answers: dict[str, asyncio.Future[Outcome]] = {}
+        self.wanted: Callable[[], bool] = lambda: True
+
+    async def write(self, order: ClaimWrite, wanted: Callable[[], bool]) -> Result:
+        answer = self._answers[order.name] = asyncio.get_running_loop().create_future()
+        self.asked.append(order.name)
+        self.wanted = wanted
+        return Result(order.uid, await answer, resource_version=order.resource_version)
+
+    async def refute(self, *_: object) -> bool:
+        return True
+
+    def end(self, name: str, outcome: Outcome) -> None:
+        self._answers[name].set_result(outcome)
+
+
+@asynccontextmanager
+async def running(writer: Writer, engine: Engine) -> AsyncIterator[Controller]:
+    for raw in (o.device_class(), o.node(), o.metadata_slice(), o.device_slice()):
+        engine.observe(Applied(raw), time.time())
+    lead = Lead(leading=True)
+    tested = controller(engine, writer=writer, lead=lead)
+    task = asyncio.create_task(tested.run())
+    yield tested
+    task.cancel()
+    await asyncio.wait([task], timeout=2)
+
+
+async def observe(tested: Controller, *raws: dict[str, Any]) -> None:
+    for raw in raws:
+        await tested.deliver(next(kind for kind in FEEDS if kind.kind == raw["kind"]), [Upsert(raw)])
+
+
+async def test_a_new_pod_of_the_same_name_is_tried_during_the_write() -> None:
+    """A pod of a StatefulSet is deleted and created again while the claim of the first is being written."""
+    writer = Writer()
+    async with running(writer, Engine(Options(fence_settle=0))) as tested:
+        await observe(tested, o.claim("first", "A"), o.pod("web-0", ["first"], uid="one"))
+        await until(lambda: writer.asked == ["first"])
+        await tested.deliver(PODS, [Removal("Pod", "default", "web-0", "one")])
+        await observe(tested, o.claim("second", "A"), o.pod("web-0", ["second"], uid="two"))
+        await until(lambda: writer.asked == ["first", "second"])
+        writer.end("first", Outcome.WRITTEN)
+
+
+async def test_a_pod_is_tried_again_if_its_write_fails() -> None:
+    writer = Writer()
+    async with running(writer, Engine(Options(fence_settle=0))) as tested:
+        await observe(tested, o.claim("claim", "A"), o.pod("pod", ["claim"]))
+        await until(lambda: writer.asked == ["claim"])
+        writer.end("claim", Outcome.CONFLICT)
+
+        await until(lambda: writer.asked == ["claim", "claim"])
+
+
+async def test_a_pod_deleted_during_a_failed_write_is_forgotten() -> None:
+    writer = Writer()
+    async with running(writer, Engine(Options(fence_settle=0))) as tested:
+        await observe(tested, o.claim("first", "A"), o.pod("job", ["first"], uid="one"))
+        await until(lambda: writer.asked == ["first"])
+        await tested.deliver(PODS, [Removal("Pod", "default", "job", "one")])
+        writer.end("first", Outcome.CONFLICT)
+        await until(lambda: not tested.writes.busy)
+
+        assert await tested.ask(lambda engine: (engine.pods(), engine.waiting(), engine.assumed())) == (
+            (),
+            {},
+            (),
+        )
+
+
+async def test_a_write_is_not_wanted_after_the_devices_were_given_back_to_kube_scheduler() -> None:
+    """It may wait for many others, and kube-scheduler allocates the devices meanwhile."""
+    writer = Writer()
+    async with running(writer, Engine(Options(fence_settle=0))) as tested:
+        await observe(tested, o.claim("claim", "A"), o.pod("pod", ["claim"]))
+        await until(lambda: writer.asked == ["claim"])
+        assert writer.wanted()
+        await observe(tested, o.device_slice([{"name": "eth1"}, {"name": "eth2"}]))
+        await until(lambda: not writer.wanted())
+        writer.end("claim", Outcome.RETRY)
+        await until(lambda: not tested.writes.busy)
+
+        assert writer.asked == ["claim"]
+
+
+class Meanwhile(Engine):
+    """Something happens while a certain pod is being decided on."""
+
+    def __init__(self) -> None:
+        super().__init__(Options(fence_settle=0))
+        self.pod: PodKey | None = None
+        self.happens: Callable[[], None] = lambda: None
+
+    def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str]) -> Decision:
+        decision = super().decide(pod, now, new_uuid)
+        if pod == self.pod:
+            self.pod = None
+            self.happens()
+        return decision
+
+
+async def test_a_write_is_dropped_if_the_one_that_it_needs_fails() -> None:
+    """Two pods share a claim. The second decision relies on a write that has failed, which the engine does
+    not know yet. The other claim of the second pod must not be written, because the shared claim may go to
+    another node."""
+    writer, engine, loop = Writer(), Meanwhile(), asyncio.get_running_loop()
+    async with running(writer, engine) as tested:
+
+        async def fail() -> None:
+            writer.end("shared", Outcome.CONFLICT)
+            await asyncio.sleep(0.1)
+
+        await observe(tested, o.claim("shared", "A"), o.pod("one", ["shared"]))
+        await until(lambda: writer.asked == ["shared"])
+        engine.pod = ("default", "two")
+        engine.happens = lambda: asyncio.run_coroutine_threadsafe(fail(), loop).result(5)
+        await observe(tested, o.claim("own", "A"), o.pod("two", ["shared", "own"]))
+
+        await until(lambda: len(writer.asked) > 1)
+        assert writer.asked[1] == "shared"
+
+
+async def test_a_write_that_ends_late_leaves_a_later_write_of_its_claim_alone() -> None:
+    """A pod has two claims, and is deleted while the second is being written. The first is freed, and written
+    for another pod."""
+    writer = Writer()
+    async with running(writer, Engine(Options(fence_settle=0))) as tested:
+        await observe(tested, o.claim("one", "A"), o.claim("two", "A"), o.pod("first", ["one", "two"]))
+        await until(lambda: sorted(writer.asked) == ["one", "two"])
+        writer.end("one", Outcome.WRITTEN)
+        await observe(tested, o.allocated(o.claim("one", "A"), "eth1"))
+        await tested.deliver(PODS, [Removal("Pod", "default", "first", "uid-default-first")])
+        await observe(tested, o.claim("one", "A"), o.pod("second", ["one"]))
+        await until(lambda: writer.asked.count("one") == 2)
+        writer.end("two", Outcome.CONFLICT)
+        await until(lambda: "uid-default-two" not in tested.writes._written)
+
+        assert await tested.ask(Engine.assumed) == ("uid-default-one",)
+
+
+async def test_an_unexpected_error_in_a_write_counts_as_a_lost_write() -> None:
+    class Broken(Writer):
+        async def write(self, order: ClaimWrite, wanted: Callable[[], bool]) -> Result:
+            self.asked.append(order.name)
+            raise RuntimeError("a defect")
+
+    writer = Broken()
+    async with running(writer, Engine(Options(fence_settle=0))) as tested:
+        await observe(tested, o.claim("claim", "A"), o.pod("pod", ["claim"]))
+        await until(lambda: writer.asked and not tested.writes.busy)
+
+        assert list((await tested.ask(Engine.unsettled)).values()) == [("default", "claim")]

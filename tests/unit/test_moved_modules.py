@@ -1,0 +1,39 @@
+"""Modules are importable under the paths that they had in a release."""
+
+import importlib
+import sys
+
+import pytest
+
+from sharing_affinity.deprecated.modules import GAVE_AWAY, MOVED
+
+
+def load(name):
+    return importlib.import_module(f"sharing_affinity.{name}")
+
+
+@pytest.mark.parametrize("old", MOVED)
+def test_old_path_warns_the_importer_and_has_all_that_its_successors_define(old):
+    sys.modules.pop(f"sharing_affinity.{old}", None)
+    with pytest.warns(DeprecationWarning, match=f"{old} is deprecated") as warned:
+        module = __import__(f"sharing_affinity.{old}", fromlist=["*"])
+    assert warned[0].filename == __file__
+    for successor in map(load, MOVED[old].split()):
+        assert successor.__name__ in str(warned[0].message)
+        for name, value in vars(successor).items():
+            if not name.startswith("_") and getattr(value, "__module__", "") == successor.__name__:
+                assert getattr(module, name) is value
+
+
+@pytest.mark.parametrize("old", GAVE_AWAY)
+def test_module_forwards_the_names_that_it_gave_away(old):
+    for successor, names in GAVE_AWAY[old].items():
+        for name in names.split():
+            with pytest.warns(DeprecationWarning, match=f"use sharing_affinity.{successor}.{name}"):
+                assert getattr(load(old), name) is getattr(load(successor), name)
+    assert not hasattr(load(old), "never_there")
+
+
+def test_path_that_never_existed_is_not_found():
+    with pytest.raises(ModuleNotFoundError):
+        load("engine.never_there")
