@@ -24,7 +24,8 @@ from harness.operator import Process, Site
 from bench._observer import Seen
 from bench.operator import ROOT, Bench, cpu_seconds, mebibytes, running, show, until
 from e2e import local
-from sharing_affinity.runtime.kube.client import Client, Login
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.login import Login
 
 PATIENCE = 60.0
 """Seconds after the last newcomer; who has no allocation then counts as having waited until then."""

@@ -31,8 +31,10 @@ from harness.operator import ACCOUNT, SUBNET, SYSTEM, Process, Site, eventually
 
 from e2e import local, paths, processes
 from e2e.cluster import Cluster
-from sharing_affinity.runtime.kube.client import ApiError, Client, Login
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.snapshot import pages
 
 ROOT = Path(__file__).parent.parent

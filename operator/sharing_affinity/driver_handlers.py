@@ -26,10 +26,12 @@ from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.engine import DriverStatus, Engine
 from sharing_affinity.engine.reports.side_effects import SideEffects, reached, side_effects
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES, Kind
 from sharing_affinity.runtime.process.pacing import backoff
-from sharing_affinity.runtime.reporting.views import apply_status, make_condition
+from sharing_affinity.runtime.reporting.statuses import make_condition
+from sharing_affinity.runtime.reporting.views import apply_status
 
 Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
 

@@ -26,8 +26,8 @@ from typing import Final, Protocol
 from kubernetes_cel import CelError, CompileError, Environment, from_json
 from kubernetes_cel.memory import Memo, Memory
 from sharing_affinity.api import DeviceConfig, Extractor, names
+from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten
-from sharing_affinity.api.objects import FROM_CLAIM, FROM_CLASS
 
 _EVALUATION: Final = 250
 """Bytes of an :class:`Evaluation` beside its texts."""

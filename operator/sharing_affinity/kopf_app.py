@@ -26,16 +26,11 @@ import structlog
 from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.driver_handlers import make_registry as make_driver_registry
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime.kube.client import (
-    AccessError,
-    ApiError,
-    Client,
-    Credentials,
-    Login,
-    NoAnswerError,
-)
+from sharing_affinity.runtime.kube.client import AccessError, Client
 from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TAINT_RULES
+from sharing_affinity.runtime.kube.login import Credentials, Login
 from sharing_affinity.runtime.preflight import UnfitServerError
 from sharing_affinity.runtime.replica import Replica
 from sharing_affinity.runtime.settings import Settings

@@ -28,8 +28,8 @@ from sharing_affinity.api import (
     TaintRule,
     names,
 )
-from sharing_affinity.api.objects import Taint
 from sharing_affinity.api.reasons import PoolState as PoolState
+from sharing_affinity.api.taints import Taint
 
 REMEDIES: Final = {
     PoolState.INCOMPLETE: "wait until the driver has published the rest",

@@ -10,7 +10,8 @@ import uuid
 import pytest
 
 from e2e.cluster import PATIENCE, Cluster
-from sharing_affinity.runtime.kube.client import Client, Login
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import About, Recorder
 

@@ -28,8 +28,10 @@ from sharing_affinity.api.record import Record, RecordedResult, decode
 from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime import preflight
 from sharing_affinity.runtime.kube import wire
-from sharing_affinity.runtime.kube.client import Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, Kind
+from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
 from sharing_affinity.runtime.leader.lease import Elector, Timing

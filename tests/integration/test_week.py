@@ -24,7 +24,8 @@ from harness.week.player import Player, Restarts
 from e2e import interrupts, local
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
-from sharing_affinity.runtime.kube.client import Client, Login
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.login import Login
 
 pytestmark = pytest.mark.integration
 

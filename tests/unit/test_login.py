@@ -26,8 +26,10 @@ from sharing_affinity import kubeconfig
 from sharing_affinity.command_errors import CommandError
 from sharing_affinity.kopf_app import Sessions
 from sharing_affinity.kubeconfig import addresses, blocking
-from sharing_affinity.runtime.kube.client import ApiError, Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.command_client import CommandClient
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.login import Login
 
 
 @pytest.fixture

@@ -25,7 +25,7 @@ from sharing_affinity.api import (
     Extractor,
     parse_allocation,
 )
-from sharing_affinity.api.objects import FROM_CLAIM
+from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract, in_scope_configs
 
 

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from sharing_affinity.api import Quantity, quantity
-from sharing_affinity.api.objects import Capacity, RequestPolicy
+from sharing_affinity.api.slices import Capacity, RequestPolicy
 
 Amounts = Mapping[str, Quantity]
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from sharing_affinity.allocator.model import Chosen, Leaf
 from sharing_affinity.api import Claim, DeviceConfig, quantity
-from sharing_affinity.api.objects import FROM_CLAIM, FROM_CLASS
+from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.selectors import NodeSelector, Requirement
 
 

@@ -13,7 +13,7 @@ from typing import Final
 from zlib import crc32
 
 from sharing_affinity.api import names
-from sharing_affinity.api.objects import ObjectMeta, read_meta
+from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.selectors import (
     LabelSelector,

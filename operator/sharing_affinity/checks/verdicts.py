@@ -20,7 +20,7 @@ class Finding:
 
 async def seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
     """The findings of one check, or that the caller may not see what it needs."""
-    from sharing_affinity.runtime.kube.client import ApiError
+    from sharing_affinity.runtime.kube.errors import ApiError
 
     try:
         return [finding async for finding in findings]

@@ -34,14 +34,10 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
 
     Raises `CommandError` if there is no access to it.
     """
-    from sharing_affinity.runtime.kube.client import (
-        AccessError,
-        ApiError,
-        Login,
-        NoAnswerError,
-        RestoredError,
-    )
+    from sharing_affinity.runtime.kube.client import AccessError
     from sharing_affinity.runtime.kube.command_client import CommandClient
+    from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
+    from sharing_affinity.runtime.kube.login import Login
     from sharing_affinity.runtime.process import logs
 
     async def run() -> T:

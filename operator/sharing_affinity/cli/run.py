@@ -232,7 +232,8 @@ def allow_any_user() -> None:
 
 def _serve(settings: Any) -> int:
     from sharing_affinity import kopf_app
-    from sharing_affinity.runtime.kube.client import AccessError, ApiError, NoAnswerError
+    from sharing_affinity.runtime.kube.client import AccessError
+    from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
     from sharing_affinity.runtime.preflight import UnfitServerError
 
     try:

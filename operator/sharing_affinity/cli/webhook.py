@@ -73,7 +73,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Run the webhook. Exit codes: 2 port in use, 3 no access, 1 failure."""
     from sharing_affinity.cli.run import allow_any_user, own_namespace
-    from sharing_affinity.runtime.kube.client import AccessError, ApiError, NoAnswerError
+    from sharing_affinity.runtime.kube.client import AccessError
+    from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
     from sharing_affinity.runtime.process import logs
     from sharing_affinity.webhook import app
 

@@ -12,6 +12,7 @@ from typing import Any, Final, cast
 
 _PACKAGE: Final = "sharing_affinity."
 MOVED: Final = {
+    "api.objects": "api.meta api.taints api.classes api.claims api.slices api.custom_objects",
     "cli._admission": "manifests.admission",
     "cli._doctor": "checks.doctor.cluster checks.verdicts cli._printing.check_results",
     "cli._extractors": "cli.extractors.actions",
@@ -48,7 +49,7 @@ MOVED: Final = {
     "engine.versions": "engine.state.versions",
     "runtime.claim_writes": "runtime.writes.claim_writes",
     "runtime.claims_client": "runtime.writes.claims_client",
-    "runtime.client": "runtime.kube.client",
+    "runtime.client": "runtime.kube.client runtime.kube.errors runtime.kube.login",
     "runtime.clock": "runtime.process.clock",
     "runtime.conditions": "runtime.reporting.conditions",
     "runtime.driver_conditions": "runtime.reporting.driver_conditions",
@@ -65,12 +66,13 @@ MOVED: Final = {
     "runtime.reflector": "runtime.kube.reflector",
     "runtime.snapshot": "runtime.kube.snapshot",
     "runtime.take_over": "runtime.leader.take_over",
-    "runtime.views": "runtime.reporting.views",
+    "runtime.views": "runtime.reporting.views runtime.reporting.statuses",
     "runtime.wire": "runtime.kube.wire",
     "runtime.writer": "runtime.writes.writer",
 }
 """Each module that is gone, and the modules that have its names now."""
 GAVE_AWAY: Final = {
+    "cli.explain": {"inspection.explanation": "explanation", "cli._printing.explanations": "ranges"},
     "engine.placement": {
         "engine.placement.placer": "Placer DETAIL MANY_NODES MAX_ALL_STEPS MAX_COMPARED MAX_ORDINARY "
         "MAX_STEPS ORDINARY_DELAY REPAIR_DELAY"

@@ -7,7 +7,7 @@ from itertools import islice
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Claim, parse_claim
-from sharing_affinity.api.objects import parse_held_claim
+from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.holders import recorded_devices

@@ -7,7 +7,8 @@ from typing import Final
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import LEASES
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.leader_report import Leader

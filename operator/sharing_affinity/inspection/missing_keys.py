@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api import DeviceConfig
+from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.keys import shorten
-from sharing_affinity.api.objects import FROM_CLAIM
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.extraction import Extracted, RequestKeys, Unsatisfied, in_scope_configs
 

@@ -12,7 +12,8 @@ from typing import Any
 from sharing_affinity.api import BadObject, Claim, Extractor, parse_affinity_driver, parse_claim
 from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_rollout
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES
 
 

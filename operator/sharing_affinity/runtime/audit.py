@@ -17,7 +17,8 @@ import structlog
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.kube.snapshot import pages

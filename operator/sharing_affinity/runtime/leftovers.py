@@ -22,7 +22,8 @@ from sharing_affinity.api import names, reasons
 from sharing_affinity.api.record import decode, matches
 from sharing_affinity.engine import Release
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import (
     CLAIMS,
     CONFIG_MAPS,

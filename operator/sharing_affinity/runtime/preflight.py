@@ -20,7 +20,8 @@ import structlog
 
 from sharing_affinity.api import names
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import FEEDS, Kind
 
 FLOOR: Final = (1, 36)

@@ -26,8 +26,10 @@ from sharing_affinity import __version__
 from sharing_affinity.engine import Engine
 from sharing_affinity.runtime import audit, mixed_keys, preflight, record_policy
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.client import Client, Login, RestoredError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, TAINT_RULES, Kind
+from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.lease import Elector

@@ -22,8 +22,10 @@ from prometheus_client import CollectorRegistry, ProcessCollector
 
 from sharing_affinity import extraction, kopf_app
 from sharing_affinity.api import names
-from sharing_affinity.runtime.kube.client import ApiError, Client, Login, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import METADATA
+from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.process.probes import Probes
 from sharing_affinity.webhook import judging

@@ -19,7 +19,8 @@ from typing import Any, Final
 
 import structlog
 
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.webhook import certificates
 from sharing_affinity.webhook.certificates import Material

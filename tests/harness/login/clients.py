@@ -13,7 +13,8 @@ from affinity_driver import kube
 from sharing_affinity.cli import _access
 from sharing_affinity.command_errors import CommandError
 from sharing_affinity.kopf_app import Sessions
-from sharing_affinity.runtime.kube.client import AccessError, Login
+from sharing_affinity.runtime.kube.client import AccessError
+from sharing_affinity.runtime.kube.login import Login
 
 ERRORS = (CommandError, AccessError, kube.ApiError, aiohttp.ClientError)
 

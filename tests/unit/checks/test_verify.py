@@ -17,7 +17,7 @@ from harness.worlds import World
 
 from sharing_affinity.checks.verify import planning, trial
 from sharing_affinity.command_errors import CommandError
-from sharing_affinity.runtime.kube.client import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import FEEDS
 
 NIC = Path(__file__).parents[3] / "examples/nic-subnet.yaml"

@@ -12,7 +12,8 @@ import pytest
 from harness import objects as o
 from harness.commands import Cli
 
-from sharing_affinity.cli import _arguments, explain
+from sharing_affinity.cli import _arguments
+from sharing_affinity.cli._printing import explanations
 
 ROOT = Path(__file__).parents[3]
 NIC = str(ROOT / "examples/nic-subnet.yaml")
@@ -121,7 +122,7 @@ def test_invalid_durations_are_refused(text: str) -> None:
     ],
 )
 def test_numbered_names_are_combined(names: list[str], folded: str) -> None:
-    assert explain.ranges(names) == folded
+    assert explanations.ranges(names) == folded
 
 
 @pytest.mark.parametrize("expression", [o.SUBNET["expression"], 'parameters.?subnetID.orValue("")'])

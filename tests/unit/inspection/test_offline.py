@@ -12,9 +12,9 @@ from harness import objects as o
 from harness.commands import Cli
 
 from sharing_affinity.api.keys import shorten
-from sharing_affinity.cli import _live, explain
+from sharing_affinity.cli import _live
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
+from sharing_affinity.inspection import explanation, offline
 
 ROOT = Path(__file__).parents[3]
 JSON = dict[str, Any]
@@ -347,7 +347,7 @@ def test_a_cluster_is_explained_without_its_invalid_objects(capsys: pytest.Captu
     objects = [raw for raw in (*BASE, odd, o.claim("p", "A"), o.pod("p")) if raw["kind"] != "Node"]
     objects += offline.nodes_of_slices(objects)
     simulation = _live.of_objects(objects, Options(fence_settle=0.0), offline.EPOCH)
-    content = explain.explanation(simulation, ("default", "p"))
+    content = explanation.explanation(simulation, ("default", "p"))
     assert content is not None
     assert content["node"] == "node-a"
     assert "odd" in capsys.readouterr().err

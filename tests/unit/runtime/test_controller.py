@@ -38,7 +38,7 @@ async def test_a_controller_ends_if_changes_arrive_with_the_cancellation(turns: 
 async def test_a_watch_ends_if_a_relist_is_requested_with_the_cancellation(turns: int) -> None:
     class Refusing:
         async def request(self, *_: object, **__: object) -> object:
-            from sharing_affinity.runtime.kube.client import NoAnswerError
+            from sharing_affinity.runtime.kube.errors import NoAnswerError
 
             raise NoAnswerError("nobody there", sent=False)
 

@@ -62,7 +62,7 @@ async def version(client: Client) -> Finding:
 
 async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
     """Create both kinds of slices as a dry run, and look for fields that the API server dropped."""
-    from sharing_affinity.runtime.kube.client import ApiError
+    from sharing_affinity.runtime.kube.errors import ApiError
     from sharing_affinity.runtime.kube.kinds import METADATA, SLICES
 
     device = {
@@ -104,7 +104,7 @@ def rights(driver: str) -> list[tuple[str, str, str, str]]:
 
 
 async def _rights(client: Client, driver: str, account: str) -> Finding:
-    from sharing_affinity.runtime.kube.client import ApiError
+    from sharing_affinity.runtime.kube.errors import ApiError
 
     missing = []
     for verb, group, path, name in rights(driver):

@@ -13,7 +13,8 @@ from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.inspection import leadership
 from sharing_affinity.manifests import admission
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, POLICIES, Kind
 from sharing_affinity.runtime.leader.leader_report import Leader
 

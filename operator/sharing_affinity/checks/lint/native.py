@@ -14,7 +14,7 @@ from typing import Final
 
 from kubernetes_cel import CompileError, Environment
 from sharing_affinity.api import BadObject, MetadataSlice
-from sharing_affinity.api.objects import FROM_CLAIM
+from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.checks.lint.slices import LintFinding, finding
 from sharing_affinity.extraction import CelEvaluator, ClaimError, Extracted, extract, in_scope_configs
 from sharing_affinity.manifests.documents import Document

@@ -16,7 +16,8 @@ from sharing_affinity.checks.preflight.workloads import Workload
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.nodes import static_reason
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import NODES
 
 _API_SERVERS: Final = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sharing_affinity.api import DeviceConfig, names
-from sharing_affinity.api.objects import FROM_CLAIM
+from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.command_errors import FINDINGS, CommandError
 from sharing_affinity.engine import Applied, Engine, Options, Placed
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses

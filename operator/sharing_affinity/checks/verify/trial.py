@@ -20,7 +20,7 @@ from sharing_affinity.checks.verify import planning
 from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.runtime import preflight
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, EVENTS, FEEDS, PODS, Kind
 
 if TYPE_CHECKING:

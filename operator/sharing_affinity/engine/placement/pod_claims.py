@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, Pod, RequestSpec
+from sharing_affinity.api.classes import DeviceConfig
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.objects import DeviceConfig
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.cluster_state import ClusterState

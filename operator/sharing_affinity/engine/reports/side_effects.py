@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 from sharing_affinity.api import Claim, DeviceClass, RequestSpec
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.objects import FENCE
+from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.pools import Pool
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from sharing_affinity.api import Claim, names
-from sharing_affinity.api.objects import FENCE
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine.state.pool_cache import PoolCache
 
 

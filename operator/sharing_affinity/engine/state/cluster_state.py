@@ -43,7 +43,7 @@ from sharing_affinity.api import (
     parse_volume,
     parse_volume_claim,
 )
-from sharing_affinity.api.objects import parse_held_claim
+from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from sharing_affinity.api import KeyMap, Quantity, quantity
-from sharing_affinity.api.objects import Capacity
+from sharing_affinity.api.slices import Capacity
 from sharing_affinity.locks import Ledger, LockState, Occupancy
 from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice
 

@@ -3,13 +3,7 @@
 The official package logs in, but does not send these requests: it encodes bodies itself, and a claim must be
 written byte for byte as Go would write it.
 
-Every request has a deadline. Callers have to handle two errors differently:
-
-* `ApiError`: the server answered. 4xx means that nothing was changed.
-* `NoAnswerError`: there was no answer, or a 5xx. The outcome of a write is *unknown*, unless
-  `NoAnswerError.sent` is false.
-
-`RestoredError` is for callers that remember earlier answers.
+Every request has a deadline. :mod:`errors` says what a failure means for a write.
 """
 
 from __future__ import annotations
@@ -17,18 +11,17 @@ from __future__ import annotations
 import asyncio
 import json
 import ssl
-import time
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping
-from dataclasses import dataclass, field
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, Final
 
 import aiohttp
 
-from sharing_affinity import kubeconfig as kubeconfig_file
 from sharing_affinity.api.decoding import decode
 from sharing_affinity.kubeconfig import AccessError as AccessError
 from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, error_of
+from sharing_affinity.runtime.kube.login import Credentials, Login
 
 MERGE_PATCH: Final = "application/merge-patch+json"
 JSON: Final = "application/json"
@@ -36,107 +29,6 @@ APPLY: Final = "application/apply-patch+yaml"
 
 #: If the connection is cut, aiohttp repeats these requests by itself.
 _REPEATED: Final = frozenset({"PUT", "DELETE"})
-
-
-class ApiError(Exception):
-    """The server answered with an error.
-
-    ``status`` is the HTTP code. ``reason``, ``message`` and ``causes`` are those of the Status object.
-    ``retry_after`` is in seconds, or None.
-    """
-
-    def __init__(
-        self,
-        status: int,
-        reason: str,
-        message: str,
-        causes: tuple[str, ...] = (),
-        retry_after: float | None = None,
-    ) -> None:
-        super().__init__(f"{status} {reason}: {message}" if reason else f"{status}: {message}")
-        self.status, self.reason, self.message = status, reason, message
-        self.causes, self.retry_after = causes, retry_after
-
-
-class NoAnswerError(Exception):
-    """There was no usable answer. ``sent`` is false if the request certainly never reached a server."""
-
-    def __init__(self, problem: str, *, sent: bool = True) -> None:
-        super().__init__(problem)
-        self.sent = sent
-
-
-class RestoredError(Exception):
-    """The API server went back to an earlier state. Everything that was read from it may be wrong."""
-
-    def __init__(self, sign: str) -> None:
-        super().__init__(
-            f"the API server went back to an earlier state, as after an etcd restore: {sign}. "
-            "This process has to restart and read everything again"
-        )
-
-
-@dataclass(frozen=True, slots=True)
-class Credentials:
-    """The credentials of a kubeconfig or a pod."""
-
-    found: kubeconfig_file.Credentials
-    ssl: ssl.SSLContext | None = None
-    proxy: str | None = field(default=None, repr=False)
-
-
-class Login:
-    """Finds credentials, and reads them again after a while and whenever the server answers 401.
-
-    In a cluster, the kubelet rewrites the token file of the ServiceAccount. A kubeconfig may name a token
-    file or a credential plugin.
-    """
-
-    def __init__(self, kubeconfig: str | None = None, context: str | None = None) -> None:
-        self.kubeconfig, self.context = kubeconfig, context
-        self._current: Credentials | None = None
-        self._read_at = 0.0
-        self._lock = asyncio.Lock()
-        self._finding: asyncio.Task[kubeconfig_file.Credentials] | None = None
-
-    async def namespace(self) -> str:
-        """The namespace of the kubeconfig's context, or of the pod. Raises `AccessError`."""
-        return (await self.credentials()).found.namespace
-
-    async def credentials(self, *, rejected: Credentials | None = None) -> Credentials:
-        """The current credentials. ``rejected`` are credentials that the server refused; they are replaced at
-        once."""
-        async with self._lock:
-            current = self._current
-            if (
-                current is None
-                or rejected is current
-                or time.monotonic() - self._read_at > current.found.lifetime
-            ):
-                try:
-                    current = self._current = await self._read(current)
-                except AccessError:
-                    if current is None:
-                        raise
-                self._read_at = time.monotonic()
-            return current
-
-    async def _read(self, before: Credentials | None) -> Credentials:
-        # In a thread, because a credential plugin may be slow. It outlasts the deadline of a request, and the
-        # next request takes its result.
-        if self._finding is None:
-            self._finding = asyncio.create_task(
-                asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context)
-            )
-        await asyncio.wait([self._finding])
-        finished, self._finding = self._finding, None
-        found = finished.result()
-        if before is not None and found.tls == before.found.tls:
-            # The connection pool is kept by SSL context.
-            context = before.ssl
-        else:
-            context = None if found.tls is None else found.tls.context()
-        return Credentials(found, context, found.proxy or None)
 
 
 class Client:
@@ -231,7 +123,7 @@ class Client:
         except (aiohttp.ClientError, OSError, ssl.SSLError) as error:
             raise NoAnswerError(f"{method} {path}: {type(error).__name__}: {error}") from error
         if response.status >= 300:
-            raise _error(method, path, response.status, text, response.headers.get("Retry-After"))
+            raise error_of(method, path, response.status, text, response.headers.get("Retry-After"))
         return text
 
     def _send(
@@ -292,7 +184,7 @@ class Client:
             if response.status != 200:
                 async with asyncio.timeout(connect):
                     text = await response.read()
-                raise _error("watch", path, response.status, text, response.headers.get("Retry-After"))
+                raise error_of("watch", path, response.status, text, response.headers.get("Retry-After"))
             yield None
             async for line in _lines(response.content):
                 yield decode(line)
@@ -339,28 +231,3 @@ async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
             if line:
                 yield line
         pending = [tail] if tail else []
-    # The rest is an incomplete object, which the resumed watch sends again.
-
-
-def _error(
-    method: str, path: str, status: int, text: bytes, retry_after: str | None
-) -> ApiError | NoAnswerError:
-    try:
-        body = json.loads(text)
-    except ValueError:
-        body = {}
-    if not isinstance(body, dict):
-        body = {}
-    message = str(body.get("message") or text[:200].decode("utf-8", "replace").strip() or "no message")
-    if status >= 500 and method not in ("GET", "watch"):
-        return NoAnswerError(f"{method} {path}: {status} {message}")
-    details = body.get("details") or {}
-    causes = tuple(str(cause.get("message", "")) for cause in details.get("causes") or ())
-    seconds: float | None = None
-    for candidate in (retry_after, details.get("retryAfterSeconds")):
-        try:
-            seconds = float(candidate)  # type: ignore[arg-type]
-            break
-        except (TypeError, ValueError):
-            continue
-    return ApiError(status, str(body.get("reason") or ""), message, causes, seconds)

@@ -8,7 +8,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any, Final
 
-from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 
 RETRIES: Final = 10
 """How often client-go repeats a request."""

@@ -31,7 +31,8 @@ from typing import Any, Final
 
 import structlog
 
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.process.clock import elapsed
 from sharing_affinity.runtime.process.pacing import backoff

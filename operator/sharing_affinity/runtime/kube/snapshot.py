@@ -14,7 +14,8 @@ from random import Random
 from typing import Any
 
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
-from sharing_affinity.runtime.kube.client import ApiError, Client
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES, Kind
 from sharing_affinity.runtime.kube.reflector import PAGE, Change, ListBegun, ListEnded, Reflector, Upsert
 

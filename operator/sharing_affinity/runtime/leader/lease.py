@@ -34,7 +34,8 @@ from typing import Any
 
 import structlog
 
-from sharing_affinity.runtime.kube.client import AccessError, ApiError, Client, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.client import AccessError, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import LEASES
 from sharing_affinity.runtime.process.clock import elapsed, micro_time
 

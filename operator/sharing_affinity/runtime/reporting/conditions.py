@@ -25,7 +25,8 @@ from sharing_affinity.api.keys import cut
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.engine import PodKey
-from sharing_affinity.runtime.kube.client import APPLY, ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import APPLY, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import PODS
 from sharing_affinity.runtime.process.pacing import Pacer
 

@@ -19,15 +19,12 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import DriverReason, ExtractorReason, NoticeReason, PoolState
 from sharing_affinity.engine import DriverStatus, Engine
-from sharing_affinity.runtime.kube.client import ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS
 from sharing_affinity.runtime.process.pacing import Pacer
-from sharing_affinity.runtime.reporting.views import (
-    apply_status,
-    extractors_healthy,
-    keep_times,
-    make_condition,
-)
+from sharing_affinity.runtime.reporting.statuses import extractors_healthy, keep_times, make_condition
+from sharing_affinity.runtime.reporting.views import apply_status
 
 INTERVAL: Final = 2.0
 """Seconds between two looks."""

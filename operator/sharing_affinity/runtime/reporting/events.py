@@ -19,7 +19,8 @@ import structlog
 
 from sharing_affinity.api import names
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import EVENTS, FEEDS
 from sharing_affinity.runtime.process.clock import micro_time
 from sharing_affinity.runtime.process.pacing import Pacer

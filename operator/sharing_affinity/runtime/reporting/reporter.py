@@ -35,7 +35,7 @@ from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import About, Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
-from sharing_affinity.runtime.reporting.views import failing_extractors
+from sharing_affinity.runtime.reporting.statuses import failing_extractors
 
 VIEWS: Final = 0.5
 """Seconds between two updates of the views."""

@@ -3,8 +3,7 @@
 These views are for people; the operator never decides by them. Claim writes come first: each view is written
 at most once a second, and only its last state.
 
-`pool_status` and `slice_conditions` are pure. `Views` writes by server-side apply, so a view that was edited
-or deleted is restored.
+`Views` writes by server-side apply, so a view that was edited or deleted is restored.
 """
 
 from __future__ import annotations
@@ -12,31 +11,22 @@ from __future__ import annotations
 import asyncio
 import datetime
 import hashlib
-import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 import structlog
 
-from sharing_affinity.api import names, quantity, reasons
-from sharing_affinity.api.keys import cut
+from sharing_affinity.api import names, reasons
 from sharing_affinity.api.reader import format_time
-from sharing_affinity.api.reasons import ExtractorReason
-from sharing_affinity.engine import DeviceLock, DeviceState, PoolId, PoolLocks, SliceStatus
-from sharing_affinity.extraction import Failure
-from sharing_affinity.runtime.kube.client import APPLY, ApiError, Client, NoAnswerError
+from sharing_affinity.engine import PoolId, PoolLocks, SliceStatus
+from sharing_affinity.runtime.kube.client import APPLY, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import METADATA, POOL_VIEWS, Kind
 from sharing_affinity.runtime.kube.snapshot import pages
 from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.reporting.statuses import keep_times, pool_status, slice_conditions, untimed
 
-HOLDERS: Final = 16
-DEVICES: Final = 1024
-ROOM: Final = 600 * 1024
-"""Maximum size of the devices in a view, in bytes. etcd accepts 1.5 MiB, and the API server adds managed
-fields."""
-VALUE: Final = 256
-"""Maximum length of a lock's value in a view."""
 FIELD_MANAGER: Final = "sharing-affinity"
 
 log = structlog.get_logger("views")
@@ -48,94 +38,6 @@ def view_name(driver: str, pool: str) -> str:
     readable = re.sub(r"[^a-z0-9.-]+", "-", f"{pool}-{driver}".lower())
     readable = re.sub(r"\.[.-]+|-+\.", ".", readable).strip("-.")[:200].strip("-.") or "pool"
     return f"{readable}-{digest}"
-
-
-def pool_status(locks: PoolLocks) -> dict[str, Any]:
-    """The ``status`` of a pool's view, without times."""
-    # Held devices come first, because people look for these.
-    devices = sorted(locks.devices, key=lambda device: (not device.holders, _natural(device.device)))
-    states = [device.state for device in devices]
-    status: dict[str, Any] = {
-        "generation": locks.generation,
-        "keys": [name[:63] for name, _ in locks.extractors][:256],
-        "summary": cut(", ".join(filter(None, map(_summary, devices))), 1024),
-        "counts": {
-            "devices": len(devices),
-            "clean": states.count(DeviceState.CLEAN),
-            "locked": states.count(DeviceState.LOCKED),
-            "blocked": states.count(DeviceState.UNRECONSTRUCTABLE) + states.count(DeviceState.UNKNOWN),
-            "holders": sum(len(device.holders) for device in devices),
-        },
-        "devices": list(_listed(devices[:DEVICES])),
-        "conditions": [make_condition(reasons.USABLE, locks.status, locks.reason, locks.message)],
-    }
-    if locks.node:
-        status["nodeName"] = locks.node
-    return status
-
-
-def slice_conditions(
-    status: SliceStatus, generation: int, stored: Iterable[Mapping[str, Any]] = ()
-) -> list[dict[str, Any]]:
-    """The conditions of a SharingAffinitySlice with this ``metadata.generation``, without times."""
-    healthy = extractors_healthy(status.failures or ())
-    before = failing_extractors(stored)
-    if status.failures is None and before is not None and before.get("observedGeneration") == generation:
-        # No claim uses the extractors now. The stored condition comes from claims before a restart, or from
-        # deleted ones.
-        healthy = _untimed(before)
-    return [
-        {**condition, "observedGeneration": generation}
-        for condition in (
-            make_condition(
-                reasons.ACCEPTED, status.accepted, status.accepted_reason, status.accepted_message
-            ),
-            make_condition(reasons.JOINED, status.joined, status.joined_reason, status.joined_message),
-            healthy,
-        )
-    ]
-
-
-def extractors_healthy(failures: Sequence[Failure]) -> dict[str, Any]:
-    """The condition ExtractorsHealthy."""
-    if not failures:
-        message = "no extractor fails on a claim"
-        return make_condition(reasons.EXTRACTORS_HEALTHY, True, ExtractorReason.HEALTHY, message)
-    listed = ", ".join(f"{key} ({kind})" for key, kind in failures)
-    message = (
-        f"extractors fail on claims, by key and kind of error: {listed}. Correct the expressions; "
-        "`sharing-affinity eval` shows what they make of a claim's configuration"
-    )
-    return make_condition(reasons.EXTRACTORS_HEALTHY, False, ExtractorReason.EVALUATION_FAILED, message)
-
-
-def failing_extractors(conditions: Iterable[Mapping[str, Any]]) -> Mapping[str, Any] | None:
-    """The condition of a SharingAffinitySlice that extractors fail, or None."""
-    failing = (reasons.EXTRACTORS_HEALTHY, "False")
-    return next((c for c in conditions if (c.get("type"), c.get("status")) == failing), None)
-
-
-def keep_times(
-    wanted: list[dict[str, Any]], stored: Iterable[Mapping[str, Any]], now: str
-) -> list[dict[str, Any]]:
-    """Add a lastTransitionTime to ``wanted``: the stored one if the status is the same."""
-    known = {condition.get("type"): condition for condition in stored}
-    result = []
-    for condition in wanted:
-        before = known.get(condition["type"])
-        same = before is not None and before.get("status") == condition["status"]
-        time = before.get("lastTransitionTime") if same and before is not None else None
-        result.append({**condition, "lastTransitionTime": time or now})
-    return result
-
-
-def make_condition(kind: str, status: bool, reason: str, message: str) -> dict[str, Any]:
-    return {
-        "type": kind,
-        "status": "True" if status else "False",
-        "reason": reason or "Unknown",
-        "message": cut(message, 32768),
-    }
 
 
 async def apply_status(
@@ -160,64 +62,6 @@ async def apply_status(
             "status": status,
         },
     )
-
-
-def _summary(device: DeviceLock) -> str:
-    if not device.holders:
-        return ""
-    if device.state is DeviceState.LOCKED:
-        lock = " ".join(f"{key}={cut(value, 40)}" for key, value in device.keys)
-        return f"{device.device} {lock} ({len(device.holders)})"
-    return f"{device.device} {device.state.value} ({len(device.holders)})"
-
-
-def _listed(devices: Iterable[DeviceLock]) -> Iterator[dict[str, Any]]:
-    """As many devices as fit into a view."""
-    room = ROOM
-    for device in devices:
-        view = _device(device)
-        room -= len(json.dumps(view))
-        if room < 0:
-            return
-        yield view
-
-
-def _device(device: DeviceLock) -> dict[str, Any]:
-    view: dict[str, Any] = {
-        "name": device.device,
-        "state": device.state.value,
-        "holderCount": len(device.holders),
-        "holders": [
-            {
-                "namespace": holder.namespace,
-                "name": holder.name,
-                "uid": holder.uid,
-                "request": holder.request,
-                **({"shareID": holder.share_id} if holder.share_id else {}),
-            }
-            for holder in device.holders[:HOLDERS]
-        ],
-    }
-    if device.reason:
-        view["message"] = cut(device.reason, 1024)
-    if device.state is DeviceState.LOCKED:
-        view["lock"] = {key: cut(value, VALUE) for key, value in device.keys}
-    if device.capacity:
-        view["capacity"] = {name: total for name, _, total in device.capacity[:64]}
-        view["freeCapacity"] = {
-            name: _free(consumed, total) for name, consumed, total in device.capacity[:64]
-        }
-    return view
-
-
-def _free(consumed: str, total: str) -> str:
-    left = quantity.parse(total) - quantity.parse(consumed)
-    zero = quantity.from_int(0)
-    return str(left if left > zero else zero)
-
-
-def _natural(text: str) -> list[tuple[int, int | str]]:
-    return [(0, int(part)) if part.isdecimal() else (1, part) for part in re.split(r"(\d+)", text) if part]
 
 
 class Views:
@@ -368,7 +212,7 @@ class Views:
         kept = [c for c in stored.get("conditions") or () if c.get("type") in reasons.SLICE_CONDITIONS]
         known, cost = self._conditions.get(uid, (kept, stored.get("estimatedCost")))
         wanted = slice_conditions(status, generation, known)
-        if [_untimed(condition) for condition in known] == wanted and cost == status.estimated_cost:
+        if [untimed(condition) for condition in known] == wanted and cost == status.estimated_cost:
             return
         conditions = keep_times(wanted, known, self._now())
         content: dict[str, Any] = {"conditions": conditions}
@@ -393,8 +237,4 @@ class Views:
 
 
 def _timeless(status: Mapping[str, Any]) -> dict[str, Any]:
-    return {**status, "conditions": [_untimed(condition) for condition in status["conditions"]]}
-
-
-def _untimed(condition: Mapping[str, Any]) -> dict[str, Any]:
-    return {key: value for key, value in condition.items() if key != "lastTransitionTime"}
+    return {**status, "conditions": [untimed(condition) for condition in status["conditions"]]}

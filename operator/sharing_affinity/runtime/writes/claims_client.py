@@ -19,8 +19,10 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from sharing_affinity.runtime.kube.client import Client, Login, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.process.clock import elapsed
 

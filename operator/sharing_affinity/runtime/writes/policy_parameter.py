@@ -17,7 +17,8 @@ import structlog
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.runtime.kube.client import APPLY, MERGE_PATCH, ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import APPLY, MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CONFIG_MAPS
 
 NAME: Final = "sharing-affinity-fenced-classes"

@@ -33,7 +33,8 @@ from sharing_affinity.api.decoding import decode
 from sharing_affinity.api.record import encode
 from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime.kube import wire
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, ApiError, Client, NoAnswerError
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.process.pacing import Pacer

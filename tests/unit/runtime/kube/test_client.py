@@ -9,7 +9,9 @@ import pytest
 
 from sharing_affinity import kubeconfig
 from sharing_affinity.runtime.kube import client
-from sharing_affinity.runtime.kube.client import Client, Credentials, NoAnswerError
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import NoAnswerError
+from sharing_affinity.runtime.kube.login import Credentials
 
 
 class Login:

@@ -15,7 +15,7 @@ from harness.controllers import until
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.runtime.kube.client import ApiError, RestoredError
+from sharing_affinity.runtime.kube.errors import ApiError, RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, TAINT_RULES
 from sharing_affinity.runtime.kube.reflector import Known, ListBegun, ListEnded, Reflector, Removal, Upsert
 

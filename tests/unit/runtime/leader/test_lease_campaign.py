@@ -8,7 +8,8 @@ from typing import Any, cast
 
 import pytest
 
-from sharing_affinity.runtime.kube.client import AccessError, ApiError, Client, RestoredError
+from sharing_affinity.runtime.kube.client import AccessError, Client
+from sharing_affinity.runtime.kube.errors import ApiError, RestoredError
 from sharing_affinity.runtime.leader.lease import Elector, Timing
 
 

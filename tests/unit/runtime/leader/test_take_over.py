@@ -13,7 +13,7 @@ from structlog.testing import capture_logs
 from sharing_affinity.api import Record, RecordedResult
 from sharing_affinity.api.record import encode
 from sharing_affinity.engine import Applied, ClaimWrite, Engine, Options
-from sharing_affinity.runtime.kube.client import ApiError
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import CLAIMS
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.kube.reflector import FeedStatus, Upsert

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from harness import objects as o
 
-from sharing_affinity.runtime.kube.client import ApiError
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 

@@ -7,7 +7,7 @@ import datetime
 from collections.abc import Callable
 from typing import Any, cast
 
-from sharing_affinity.runtime.kube.client import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import About, Recorder
 

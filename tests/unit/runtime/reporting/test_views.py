@@ -13,9 +13,9 @@ import pytest
 from harness.controllers import until
 
 from sharing_affinity.engine import DeviceLock, DeviceState, Holder, PoolId, PoolLocks, SliceStatus
-from sharing_affinity.runtime.kube import client
+from sharing_affinity.runtime.kube import client, errors
 from sharing_affinity.runtime.process.pacing import Pacer
-from sharing_affinity.runtime.reporting import views
+from sharing_affinity.runtime.reporting import statuses, views
 from sharing_affinity.runtime.reporting.views import Views, view_name
 
 DRIVER = "net.example.com"
@@ -26,7 +26,7 @@ class Server:
     """Keeps views by their pools. ``between`` is called before every request."""
 
     def __init__(self, **stored: PoolLocks) -> None:
-        self.views = {pool: view_body(pool, views.pool_status(locks)) for pool, locks in stored.items()}
+        self.views = {pool: view_body(pool, statuses.pool_status(locks)) for pool, locks in stored.items()}
         self.asked: list[tuple[str, str]] = []
         self.between: Callable[[], None] = lambda: None
 
@@ -130,7 +130,7 @@ async def test_a_write_that_fails_in_the_next_term_brings_no_deleted_pool_back()
         def fail() -> None:
             server.between = lambda: None
             views.lead([])
-            raise client.NoAnswerError("no answer in 30.0 s")
+            raise errors.NoAnswerError("no answer in 30.0 s")
 
         server.between = fail
         views.show_pools([pool_id("deleted")], [locks("deleted")])
@@ -187,7 +187,7 @@ def pool(**changes: Any) -> PoolLocks:
 
 
 def test_a_pool_view() -> None:
-    status = views.pool_status(pool())
+    status = statuses.pool_status(pool())
 
     assert status["summary"] == "eth2 subnet=a (20), eth10 Unreconstructable (1)"
     assert status["counts"] == {"devices": 3, "clean": 1, "locked": 1, "blocked": 1, "holders": 21}
@@ -207,7 +207,7 @@ def test_a_view_stays_below_the_limit_of_etcd(value: str) -> None:
     keys = tuple((f"key{number}", value) for number in range(8))
     capacity = tuple((f"{'d' * 63}/c{number}", "1", "2") for number in range(16))
     many = [DeviceLock(f"eth{number}", DeviceState.LOCKED, keys, held, capacity) for number in range(2000)]
-    status = views.pool_status(pool(devices=tuple(many)))
+    status = statuses.pool_status(pool(devices=tuple(many)))
 
     assert len(client._encode("PATCH", "view", status)) < 2**20 * 3 / 4
     assert len(status["devices"]) > 20
@@ -236,13 +236,13 @@ def test_view_names_are_dns_names_and_unique() -> None:
 
 def test_a_condition_keeps_its_time_until_its_status_changes() -> None:
     status = SliceStatus(True, "Compiled", "", False, "Unfenced", "eth1 carries no fence")
-    wanted = views.slice_conditions(status, 4)
+    wanted = statuses.slice_conditions(status, 4)
     stored = [
         {"type": "Accepted", "status": "True", "lastTransitionTime": "old"},
         {"type": "Joined", "status": "True", "lastTransitionTime": "old"},
     ]
 
-    kept = views.keep_times(wanted, stored, "now")
+    kept = statuses.keep_times(wanted, stored, "now")
 
     assert [(c["type"], c["lastTransitionTime"]) for c in kept[:2]] == [
         ("Accepted", "old"),
@@ -258,7 +258,7 @@ def test_the_condition_keeps_failing_extractors_until_a_claim_uses_them() -> Non
         failures: tuple[tuple[str, str], ...] | None, generation: int = 4, stored: tuple[Any, ...] = ()
     ) -> dict[str, Any]:
         status = SliceStatus(True, "Compiles", "", True, "Joined", "", 7, failures)
-        return views.slice_conditions(status, generation, stored)[-1]
+        return statuses.slice_conditions(status, generation, stored)[-1]
 
     failing = healthy((("subnet", "runtime"), ("vlan", "cost")))
     assert (failing["type"], failing["status"]) == ("ExtractorsHealthy", "False")

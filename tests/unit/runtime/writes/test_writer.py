@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from sharing_affinity.runtime.kube.client import ApiError
+from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.writes.writer import classify, missing_fields, same_devices
 

@@ -1,0 +1,325 @@
+"""Views of ResourceClaims and their allocations."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import names, record
+from sharing_affinity.api.classes import (
+    FROM_CLAIM,
+    FROM_CLASS,
+    DeviceConfig,
+    read_config,
+    read_configs,
+    read_selectors,
+)
+from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.meta import ObjectMeta, read_meta
+from sharing_affinity.api.quantity import Quantity
+from sharing_affinity.api.reader import Reader, once
+from sharing_affinity.api.record import Record
+from sharing_affinity.api.selectors import NodeSelector, read_node_selector
+from sharing_affinity.api.taints import Toleration, read_toleration
+
+
+@dataclass(frozen=True, slots=True)
+class RequestSpec:
+    """A request, or an alternative of one."""
+
+    device_class: str
+    selectors: tuple[str, ...]
+    mode: str
+    count: int
+    admin: bool
+    tolerations: tuple[Toleration, ...]
+    capacity: Mapping[str, Quantity]
+
+
+@dataclass(frozen=True, slots=True)
+class SubRequest:
+    """An alternative of a firstAvailable request."""
+
+    name: str
+    spec: RequestSpec
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceRequest:
+    """A request: either ``exactly`` one spec, or the first possible one of ``first_available``."""
+
+    name: str
+    exactly: RequestSpec | None
+    first_available: tuple[SubRequest, ...] = ()
+
+    def alternatives(self) -> tuple[tuple[str, RequestSpec], ...]:
+        """The name in the allocation result, and the spec, of each alternative."""
+        if self.exactly is not None:
+            return ((self.name, self.exactly),)
+        return tuple((f"{self.name}/{sub.name}", sub.spec) for sub in self.first_available)
+
+
+@dataclass(frozen=True, slots=True)
+class Constraint:
+    """A matchAttribute constraint, or distinctAttribute with ``distinct``. Empty ``requests`` means all."""
+
+    requests: tuple[str, ...]
+    attribute: str
+    distinct: bool
+
+
+@dataclass(frozen=True, slots=True)
+class AllocationResult:
+    """An allocated device. ``share_id`` is empty if the device is not shared.
+
+    A negative consumed capacity is ignored, so that it cannot add capacity to a device.
+    """
+
+    request: str
+    driver: str
+    pool: str
+    device: str
+    admin: bool
+    share_id: str
+    consumed: Mapping[str, Quantity]
+
+    @property
+    def identity(self) -> tuple[str, str, str, str, str]:
+        return (self.request, self.driver, self.pool, self.device, self.share_id)
+
+
+@dataclass(frozen=True, slots=True)
+class Allocation:
+    """A stored ``status.allocation``."""
+
+    results: tuple[AllocationResult, ...]
+    configs: tuple[DeviceConfig, ...]
+    node_selector: NodeSelector | None
+    timestamp: str
+    binding_conditions: bool = False
+    unsupported: tuple[str, ...] = ()
+
+    @property
+    def node(self) -> str | None:
+        """The node, if the allocation is for a single one."""
+        return self.node_selector.single_node() if self.node_selector is not None else None
+
+    def fits(self, written: Record) -> bool:
+        """Whether a record belongs to this allocation."""
+        return record.matches(written, self.timestamp, [result.identity for result in self.results])
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """A ResourceClaim. ``owner_pod`` is the UID of the pod it was generated for, or empty."""
+
+    meta: ObjectMeta
+    owner_pod: str
+    requests: tuple[DeviceRequest, ...]
+    constraints: tuple[Constraint, ...]
+    configs: tuple[DeviceConfig, ...]
+    allocation: Allocation | None
+    reserved_for: tuple[str, ...]
+    record: Record | None
+    pod_claim_name: str
+    unsupported: tuple[str, ...] = ()
+    finalizers: tuple[str, ...] = ()
+    annotated: bool = False
+    """Whether the claim has a record annotation, valid or not."""
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return (self.meta.namespace, self.meta.name)
+
+
+def parse_claim(raw: object) -> Claim:
+    """A ResourceClaim v1. Raises :class:`BadObject`."""
+    root = Reader.document_of(raw, "ResourceClaim")
+    metadata, status = root.obj("metadata"), root.obj("status")
+    spec = _read_spec(root.obj("spec"))
+    annotations = metadata.text_map("annotations")
+    text = annotations.get(names.RECORD_ANNOTATION)
+    return Claim(
+        meta=read_meta(root),
+        owner_pod=_owner_pod(metadata),
+        requests=spec.requests,
+        constraints=spec.constraints,
+        configs=spec.configs,
+        allocation=_allocation(status.obj("allocation")) if status.has("allocation") else None,
+        reserved_for=tuple(r.text("uid") for r in status.each("reservedFor")),
+        record=record.decode(text) if text is not None else None,
+        pod_claim_name=annotations.get(names.POD_CLAIM_ANNOTATION, ""),
+        unsupported=spec.unsupported,
+        finalizers=metadata.texts("finalizers"),
+        annotated=text is not None,
+    )
+
+
+class _ClaimSpec(NamedTuple):
+    requests: tuple[DeviceRequest, ...]
+    constraints: tuple[Constraint, ...]
+    configs: tuple[DeviceConfig, ...]
+    unsupported: tuple[str, ...]
+
+
+def _claim_spec(spec: Reader) -> _ClaimSpec:
+    devices = spec.obj("devices")
+    unsupported: list[str] = [*spec.unknown("devices"), *devices.unknown("requests", "constraints", "config")]
+    requests = devices.many("requests", lambda r: _request(r, unsupported))
+    seen: set[str] = set()
+    for request in requests:
+        if request.name in seen:
+            raise devices.fail("requests", f"name {request.name!r} is used twice")
+        seen.add(request.name)
+    constraints = devices.many("constraints", lambda r: _constraint(r, unsupported))
+    configs = read_configs(devices, FROM_CLAIM, unsupported)
+    return _ClaimSpec(requests, constraints, configs, tuple(unsupported))
+
+
+_read_spec: Final = once(_claim_spec, "spec")
+
+
+def parse_allocation(raw: object, claim_name: str = "") -> Allocation:
+    """Parse a ``status.allocation``."""
+    if not isinstance(raw, Mapping):
+        raise Reader({}, "", ("ResourceClaim", "", claim_name)).fail("status.allocation", "is not an object")
+    return _allocation(Reader(raw, "status.allocation", ("ResourceClaim", "", claim_name)))
+
+
+def parse_held_claim(raw: object) -> Claim | None:
+    """Read only the allocation of an invalid claim, so that it keeps its devices."""
+    try:
+        root = Reader.document_of(raw, "ResourceClaim")
+        status = root.obj("status")
+        if not status.has("allocation"):
+            return None
+        return Claim(read_meta(root), "", (), (), (), _salvaged(status), (), None, "", ("spec",))
+    except BadObject:
+        return None
+
+
+def _salvaged(status: Reader) -> Allocation:
+    """The allocation, without its configs if these are invalid. Then the keys of the claim are unknown."""
+    stored = status.obj("allocation")
+    try:
+        return parse_allocation(stored.data)
+    except BadObject:
+        devices = {"results": stored.obj("devices").items("results")}
+        return parse_allocation({**stored.data, "devices": devices})
+
+
+def _owner_pod(metadata: Reader) -> str:
+    for owner in metadata.each("ownerReferences"):
+        if owner.flag("controller") and owner.text("kind") == "Pod":
+            return owner.text("uid")
+    return ""
+
+
+def _request(reader: Reader, unsupported: list[str]) -> DeviceRequest:
+    unsupported.extend(reader.unknown("name", "exactly", "firstAvailable"))
+    name = reader.text("name", None)
+    exactly = reader.maybe("exactly")
+    subrequests = reader.many(
+        "firstAvailable", lambda r: SubRequest(r.text("name", None), _request_spec(r, unsupported, True))
+    )
+    if exactly is not None and subrequests:
+        raise reader.fail("", "has both exactly and firstAvailable")
+    if exactly is None and not subrequests:
+        # An unknown type of request, which no device can serve.
+        unsupported.append(reader.at("exactly"))
+    return DeviceRequest(name, _request_spec(exactly, unsupported, False) if exactly else None, subrequests)
+
+
+_SPEC_FIELDS: Final = (
+    "name", "deviceClassName", "selectors", "allocationMode", "count", "adminAccess", "tolerations",
+    "capacity",
+)  # fmt: skip
+
+
+def _request_spec(reader: Reader, unsupported: list[str], sub: bool) -> RequestSpec:
+    unsupported.extend(reader.unknown(*_SPEC_FIELDS))
+    if sub and reader.flag("adminAccess"):
+        unsupported.append(reader.at("adminAccess"))
+    selectors = read_selectors(reader, unsupported)
+    mode = reader.text("allocationMode") or "ExactCount"
+    if mode not in ("ExactCount", "All"):
+        unsupported.append(reader.at("allocationMode"))
+    count = reader.integer("count")
+    if count < 0:
+        raise reader.fail("count", "is negative")
+    capacity = reader.obj("capacity")
+    unsupported.extend(capacity.unknown("requests"))
+    return RequestSpec(
+        device_class=reader.text("deviceClassName"),
+        selectors=selectors,
+        mode=mode,
+        count=count or (1 if mode == "ExactCount" else 0),
+        admin=False if sub else reader.flag("adminAccess"),
+        tolerations=reader.many("tolerations", lambda r: read_toleration(r, unsupported)),
+        capacity=capacity.quantities("requests"),
+    )
+
+
+def _constraint(reader: Reader, unsupported: list[str]) -> Constraint:
+    unsupported.extend(reader.unknown("requests", "matchAttribute", "distinctAttribute"))
+    match, distinct = reader.text("matchAttribute"), reader.text("distinctAttribute")
+    if not match and not distinct:
+        unsupported.append(reader.path)
+    return Constraint(reader.texts("requests"), match or distinct, not match)
+
+
+_RESULT_FIELDS: Final = (
+    "request", "driver", "pool", "device", "adminAccess", "shareID", "consumedCapacity", "tolerations",
+    "bindingConditions", "bindingFailureConditions", "skipNodeOperations",
+)  # fmt: skip
+
+
+def _allocation(reader: Reader) -> Allocation:
+    devices = reader.obj("devices")
+    results = tuple(devices.each("results"))
+    configs = devices.many("config", _read_config)
+    selector = reader.maybe("nodeSelector")
+    return Allocation(
+        results=tuple(map(_result, results)),
+        configs=tuple(config for config, _ in configs),
+        node_selector=_read_selector(selector) if selector is not None else None,
+        timestamp=reader.text("allocationTimestamp"),
+        binding_conditions=any(r.items("bindingConditions") for r in results),
+        unsupported=(
+            *reader.unknown("devices", "nodeSelector", "allocationTimestamp"),
+            *devices.unknown("results", "config"),
+            *(path for result in results for path in result.unknown(*_RESULT_FIELDS)),
+            *(path for _, paths in configs for path in paths),
+        ),
+    )
+
+
+def _allocated_config(reader: Reader) -> tuple[DeviceConfig, tuple[str, ...]]:
+    """A config of an allocation, and its unknown fields."""
+    unsupported: list[str] = []
+    config = read_config(
+        reader, FROM_CLASS if reader.text("source") == FROM_CLASS else FROM_CLAIM, unsupported
+    )
+    return config, tuple(unsupported)
+
+
+_read_config: Final = once(_allocated_config, "status.allocation.devices.config")
+_read_selector: Final = once(read_node_selector)
+
+
+def _result(reader: Reader) -> AllocationResult:
+    consumed = {}
+    for name, amount in reader.quantities("consumedCapacity").items():
+        if amount.nano >= 0:
+            consumed[sys.intern(name)] = amount
+    return AllocationResult(
+        request=sys.intern(reader.text("request")),
+        driver=sys.intern(reader.text("driver", None)),
+        pool=sys.intern(reader.text("pool", None)),
+        device=sys.intern(reader.text("device", None)),
+        admin=reader.flag("adminAccess"),
+        share_id=reader.text("shareID"),
+        consumed=consumed,
+    )

@@ -1,0 +1,65 @@
+"""Views of SharingAffinitySlices and SharingAffinityDrivers."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass
+
+from sharing_affinity.api import names
+from sharing_affinity.api.extractors import Extractor, read_extractors
+from sharing_affinity.api.meta import ObjectMeta, read_meta
+from sharing_affinity.api.reader import Reader
+
+
+@dataclass(frozen=True, slots=True)
+class MetadataSlice:
+    """A SharingAffinitySlice. ``count`` is the number of all slices of the pool, of both kinds."""
+
+    meta: ObjectMeta
+    driver: str
+    pool: str
+    generation: int
+    count: int
+    extractors: tuple[Extractor, ...]
+    unsupported: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class AffinityDriver:
+    """A SharingAffinityDriver: the extractors of all pools of the driver that it is named after."""
+
+    meta: ObjectMeta
+    generation: int
+    extractors: tuple[Extractor, ...]
+    unsupported: tuple[str, ...] = ()
+
+
+def parse_metadata_slice(raw: object) -> MetadataSlice:
+    """A SharingAffinitySlice. Raises :class:`BadObject`."""
+    root = Reader.document_of(raw, names.SLICE_KIND)
+    spec = root.obj("spec")
+    pool = spec.obj("pool")
+    known = ("driver", "pool", "nodeName", "nodeSelector", "allNodes", "sharingAffinity")
+    unsupported = [*spec.unknown(*known), *pool.unknown("name", "generation", "resourceSliceCount")]
+    return MetadataSlice(
+        meta=read_meta(root),
+        driver=sys.intern(spec.text("driver", None)),
+        pool=sys.intern(pool.text("name", None)),
+        generation=pool.integer("generation"),
+        count=pool.integer("resourceSliceCount", None),
+        extractors=read_extractors(spec, unsupported),
+        unsupported=tuple(unsupported),
+    )
+
+
+def parse_affinity_driver(raw: object) -> AffinityDriver:
+    """A SharingAffinityDriver. Raises :class:`BadObject`."""
+    root = Reader.document_of(raw, names.DRIVER_KIND)
+    spec = root.obj("spec")
+    unsupported = [*spec.unknown("sharingAffinity")]
+    return AffinityDriver(
+        meta=read_meta(root),
+        generation=root.obj("metadata").integer("generation"),
+        extractors=read_extractors(spec, unsupported),
+        unsupported=tuple(unsupported),
+    )

@@ -1,0 +1,32 @@
+"""The metadata that all views have."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass
+
+from sharing_affinity.api.reader import Reader
+
+
+@dataclass(frozen=True, slots=True)
+class ObjectMeta:
+    """The identity of an object. ``created`` is the creationTimestamp as text, which can be sorted."""
+
+    namespace: str
+    name: str
+    uid: str
+    resource_version: str
+    created: str = ""
+    deleting: bool = False
+
+
+def read_meta(root: Reader) -> ObjectMeta:
+    meta = root.obj("metadata")
+    return ObjectMeta(
+        namespace=sys.intern(meta.text("namespace")),
+        name=meta.text("name", None),
+        uid=meta.text("uid"),
+        resource_version=meta.text("resourceVersion"),
+        created=meta.text("creationTimestamp"),
+        deleting=meta.has("deletionTimestamp"),
+    )

@@ -1,0 +1,117 @@
+"""Prints why a pod is pending, with equal reasons folded."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from sharing_affinity.api.keys import some
+from sharing_affinity.cli._printing import claim_keys, formats
+from sharing_affinity.inspection.explanation import OUTAGE
+
+
+def show(content: Mapping[str, Any], wide: bool) -> None:
+    pod, reason = f"pod {content['namespace']}/{content['name']}", event_reason(content)
+    finding = content["finding"]
+    if content["node"] is not None and reason != OUTAGE:
+        print(f"{pod}: {reason} on node {content['node']}")
+        if content["devices"]:
+            rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
+            print()
+            formats.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)
+        if finding:
+            print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
+        return
+    nodes, rest = content["nodes"], content["rest"]
+    message = finding["reason"] if finding else content["message"]
+    if nodes or rest:
+        message = f"0 of {len(nodes) + sum(entry['nodes'] for entry in rest)} nodes fit"
+        message += f"; also, {finding['reason']}" if finding else ""
+    elif content["reason"] == "AlreadyAllocated":
+        message = f"{content['message']}: {message}"
+    print(formats.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
+    print()
+    keyless = [request for request in content["requests"] if request["keys"] is None]
+    for request in keyless:
+        claim_keys.show(request)
+    if wide or not keyless or any(node["cause"] != "NO_KEYS" for node in nodes):
+        rows = list(_each(nodes) if wide else _folded(nodes))
+        rows += [
+            (f"{entry['nodes']} more" if nodes else _count(entry["nodes"]), "", entry["reason"])
+            for entry in rest
+        ]
+        if rows:
+            formats.table("", ("NODE", "DEVICE", "REASON"), rows)
+    reasons = [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
+    # Nodes without devices are of interest only where no other node has any.
+    reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
+    reasons = [finding, *reasons] if finding else reasons
+    advice = dict.fromkeys((entry["actor"], entry["advice"]) for entry in reasons if entry["advice"])
+    if advice:
+        print("What to do:")
+    for actor, text in advice:
+        print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+
+
+def event_reason(content: Mapping[str, Any]) -> str:
+    """The reason as the pod's Events have it; empty where the operator writes none."""
+    return "" if content["reason"] == "NotOurs" else str(content["reason"])
+
+
+def _count(nodes: int) -> str:
+    return "1 node" if nodes == 1 else f"{nodes} nodes"
+
+
+def _decisive(node: Mapping[str, Any]) -> Iterable[Mapping[str, Any]]:
+    """The devices that say why, without those that would do if others did."""
+    devices: list[Mapping[str, Any]] = node["devices"]
+    return devices if node["cause"] == "TOGETHER" else [d for d in devices if d["cause"] != "TOGETHER"]
+
+
+def _text(entry: Mapping[str, Any]) -> str:
+    return f"{entry['reason']} ({entry['values']})" if entry["values"] else str(entry["reason"])
+
+
+def _each(nodes: Iterable[Mapping[str, Any]]) -> Iterable[tuple[str, str, str]]:
+    """A row for each node and device."""
+    for node in nodes:
+        if _text(node) not in map(_text, node["devices"]):
+            yield (node["node"], "", _text(node))
+        for device in node["devices"]:
+            yield (node["node"], f"{device['pool']}/{device['device']}", _text(device))
+
+
+def _folded(nodes: Iterable[Mapping[str, Any]]) -> Iterable[tuple[str, str, str]]:
+    """A row for each reason of devices; nodes with the same rows are one."""
+    alike: dict[tuple[tuple[str, str], ...], list[str]] = {}
+    for node in nodes:
+        devices: dict[str, list[str]] = {_text(node): []}
+        for device in _decisive(node):
+            devices.setdefault(_text(device), []).append(device["device"])
+        rows = tuple((ranges(names), reason) for reason, names in devices.items())
+        alike.setdefault(rows, []).append(node["node"])
+    for rows, names in alike.items():
+        first = some(names)
+        for devices_of_row, reason in rows:
+            yield (first, devices_of_row, reason)
+            first = ""
+
+
+def ranges(names: Iterable[str]) -> str:
+    """``eth1-eth8, ib0``: names that count up are folded."""
+    runs: list[tuple[str, int, int]] = []
+    for name in sorted(
+        set(names), key=lambda n: [int(p) if p.isdigit() else p for p in re.split(r"(\d+)", n)]
+    ):
+        found = re.fullmatch(r"(.*?)(0|[1-9]\d*)", name)
+        stem, number = (found[1], int(found[2])) if found else (name, -1)
+        if runs and number >= 0 and runs[-1][0] == stem and runs[-1][2] == number - 1:
+            runs[-1] = (stem, runs[-1][1], number)
+        else:
+            runs.append((stem, number, number))
+    shown = []
+    for stem, low, high in runs:
+        first = stem if low < 0 else f"{stem}{low}"
+        shown.append(first if low == high else f"{first}-{stem}{high}")
+    return ", ".join(shown)

@@ -1,0 +1,136 @@
+"""The answer of ``sharing-affinity explain`` for one pod, as data."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.command_errors import CommandError, suggestion
+from sharing_affinity.engine import Placed, Unplaced
+from sharing_affinity.inspection import missing_keys, odd_holders, offline
+from sharing_affinity.inspection.offline import Simulation
+
+OUTAGE = "OperatorUnavailable"
+"""The reason of a pod that would get devices if the operator worked."""
+_REPAIRED = 60.0
+"""Seconds after which the operator surely looks at bound pods without an allocation."""
+
+
+def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
+    """The decision on one pod from the given state alone, as data. Raises `CommandError` if there is no such
+    pod.
+
+    `docs/schemas/explain.schema.json` has the fields.
+    """
+    pod = simulation.every_pod.get(key)
+    if pod is None:
+        hint = suggestion(key[1], [name for namespace, name in simulation.every_pod if namespace == key[0]])
+        if not hint:
+            others = sorted(namespace for namespace, name in simulation.every_pod if name == key[1])
+            hint = f'; namespace "{others[0]}" has one' if others else ""
+        raise CommandError(f'pod "{key[1]}" not found in namespace "{key[0]}"{hint}')
+    content: dict[str, Any] = {
+        "namespace": key[0],
+        "name": key[1],
+        "node": simulation.settled_on(pod),
+        "reason": "AlreadyAllocated",
+        "message": "",
+        "finding": None,
+        "requests": [],
+        "devices": [],
+        "nodes": [],
+        "rest": [],
+        "unseen": [],
+    }
+    if content["node"] is not None:
+        misfit = None if pod.node_name else simulation.engine.misfit(key)
+        if misfit is None:
+            finding = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
+            if mixed := odd_holders.mixed_with(simulation.engine, key):
+                content["finding"] = finding_fields(mixed)
+            elif pod.phase == "Pending":
+                content["finding"] = finding_fields(_refusal(simulation, pod) or finding)
+        else:
+            # A claim that it shares was allocated for another pod.
+            message = f"its claims are allocated on node {content['node']}, where it cannot run"
+            content.update(node=None, message=message, finding=finding_fields(misfit))
+        return content
+    # A claim of a bound pod gets another allocation only after a while.
+    after = simulation.now - offline.EPOCH + (_REPAIRED if pod.node_name else 0.0)
+    decision = offline.decide(simulation.engine, key, after)
+    if isinstance(decision, Placed):
+        content.update(node=decision.node, reason="Allocatable")
+        if outage := simulation.outage:
+            content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
+        content["devices"] = [
+            {name: result[name] for name in ("request", "driver", "pool", "device")}
+            for write in decision.writes
+            for result in write.allocation["devices"]["results"]
+        ]
+        return content
+    if isinstance(decision, Unplaced):
+        decision = simulation.engine.explain(key, offline.EPOCH + after)
+    assert not isinstance(decision, Placed)
+    content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
+    if decision.finding is not None:
+        content["message"] = content["message"] or decision.finding.sentence
+        content["finding"] = finding_fields(decision.finding)
+        content["finding"]["reason"] += _similar(simulation, pod, decision.finding)
+    elif simulation.outage:
+        content["finding"] = finding_fields(simulation.outage)
+    if isinstance(decision, Unplaced):
+        content["requests"] = [
+            missing_keys.as_json(found) for found in offline.claim_keys(simulation.engine, key)
+        ]
+        content["rest"] = [
+            {**finding_fields(reason), "nodes": count} for reason, count in decision.diagnosis.rest
+        ]
+        content["nodes"] = [
+            {
+                "node": node.node,
+                **finding_fields(node.reason),
+                "devices": [
+                    {"driver": d.driver, "pool": d.pool, "device": d.device, **finding_fields(d.reason)}
+                    for d in node.devices
+                ],
+            }
+            for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
+        ]
+    return content
+
+
+def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
+    """The object that a misspelt name may stand for."""
+    names = dict(finding.names)
+    if finding.cause is Cause.MISSING_CLASS:
+        known = [found.meta.name for found in simulation.engine.published()[0]]
+        return suggestion(names["device_class"], known)
+    if finding.cause is Cause.MISSING_CLAIM:
+        here = [name for namespace, name in simulation.claims if namespace == pod.meta.namespace]
+        return suggestion(names["claim"], [name for name in here if name != names["claim"]])
+    return ""
+
+
+def _refusal(simulation: Simulation, pod: Pod) -> Finding | None:
+    """Why a driver did not prepare a device for a bound pod, as it says in the claim's status."""
+    for entry in pod.claims:
+        status = simulation.claims.get((pod.meta.namespace, entry.claim), {}).get("status") or {}
+        for device in status.get("devices") or ():
+            for condition in device.get("conditions") or ():
+                if condition["type"] == "Ready" and condition["status"] == "False":
+                    names = {"driver": device["driver"], "device": device["device"], "claim": entry.claim}
+                    return Cause.NOT_PREPARED(**names, problem=condition["message"] or condition["reason"])
+    return None
+
+
+def finding_fields(finding: Finding) -> dict[str, Any]:
+    """A reason as fields. Whoever may read the claim may see its values."""
+    return {
+        "reason": str(finding),
+        "values": finding.values,
+        "cause": finding.cause.name,
+        "names": dict(finding.names),
+        "advice": finding.advice,
+        "actor": finding.cause.actor.value,
+    }
