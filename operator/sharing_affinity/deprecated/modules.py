@@ -30,7 +30,7 @@ MOVED: Final = {
     "cli._verify_plan": "checks.verify.planning",
     "engine.breaches": "engine.state.breaches",
     "engine.candidates": "engine.placement.candidates",
-    "engine.cluster_state": "engine.state.cluster_state",
+    "engine.cluster_state": "engine.state.cluster_state engine.state.assumptions",
     "engine.device_index": "engine.state.device_index",
     "engine.diagnosis": "engine.placement.diagnosis",
     "engine.extraction_queue": "engine.queue.extraction_queue",

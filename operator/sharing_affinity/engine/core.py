@@ -21,7 +21,8 @@ from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.reports import lock_table, mixed_keys
-from sharing_affinity.engine.state.cluster_state import Assumption, ClusterState
+from sharing_affinity.engine.state.assumptions import Assumption
+from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,

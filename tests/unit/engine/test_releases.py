@@ -417,5 +417,6 @@ def test_searching_many_waiting_pods_takes_linear_time(monkeypatch: pytest.Monke
         return look(claim)
 
     monkeypatch.setattr(world, "allocation_of", counted)
+    monkeypatch.setattr(world._assumptions, "allocation_of", counted)
     assert reasons(w) == []
     assert looks <= 4 * pods

@@ -1,0 +1,67 @@
+"""Allocations that the watch does not show yet, and writes whose outcome is unknown."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from sharing_affinity.api import (
+    Allocation,
+    Claim,
+    Record,
+)
+from sharing_affinity.engine.types import PodKey
+
+ClaimKey = tuple[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Assumption:
+    """An allocation that the watch does not show yet. ``confirmed_at`` is the resourceVersion of the
+    successful write."""
+
+    key: ClaimKey
+    pod: PodKey
+    node: str
+    allocation: Allocation
+    record: Record
+    confirmed: bool = False
+    confirmed_at: str = ""
+    doubtful: bool = False
+    """Whether the write got no answer: the allocation may have been stored, and may still be."""
+
+
+class Assumptions:
+    """Says what a claim holds, or may still get. Only `ClaimTracker` changes it."""
+
+    def __init__(self, claims: Mapping[ClaimKey, Claim]) -> None:
+        self._claims = claims
+        self.assumed: dict[str, Assumption] = {}
+        self.open_records: dict[str, ClaimKey] = {}
+        """Unallocated claims with a record, by UID."""
+        self.ended: dict[str, str] = {}
+        """By claim, the last attempt whose write can no longer succeed."""
+
+    def allocation_of(self, claim: Claim) -> Allocation | None:
+        """The allocation of a claim, observed or assumed."""
+        if claim.allocation is not None:
+            return claim.allocation
+        assumption = self.assumed.get(claim.meta.uid)
+        return assumption.allocation if assumption is not None else None
+
+    def unsettled(self) -> dict[str, ClaimKey]:
+        """The claims with a lost write (:meth:`is_unsettled`), by UID."""
+        doubtful = {uid: a.key for uid, a in self.assumed.items() if a.doubtful}
+        recorded = {
+            uid: key for uid, key in self.open_records.items() if self.is_unsettled(self._claims[key])
+        }
+        return doubtful | recorded
+
+    def is_unsettled(self, claim: Claim) -> bool:
+        """Whether the claim may still get an allocation from a write with an unknown outcome."""
+        if claim.allocation is not None:
+            return False
+        assumption = self.assumed.get(claim.meta.uid)
+        if assumption is not None:
+            return assumption.doubtful
+        return claim.record is not None and self.ended.get(claim.meta.uid) != claim.record.attempt

@@ -1,0 +1,246 @@
+"""The claims of the cluster, and the devices that they hold.
+
+An assumed allocation is in the same ledger as observed ones, until the watch shows the claim with its
+allocation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from itertools import islice
+
+from sharing_affinity.api import (
+    Allocation,
+    Claim,
+)
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.state.assumptions import Assumption, Assumptions, ClaimKey
+from sharing_affinity.engine.state.extractor_health import ExtractorHealth
+from sharing_affinity.engine.state.holders import Holders
+from sharing_affinity.engine.state.pods import PodTracker
+from sharing_affinity.engine.state.pools import PoolTracker
+from sharing_affinity.engine.state.versions import older
+from sharing_affinity.engine.types import Changes, Notice
+from sharing_affinity.locks import DeviceId
+
+
+class ClaimTracker:
+    """Applies the events of claims, and the outcomes of the operator's writes."""
+
+    def __init__(
+        self,
+        claims: dict[ClaimKey, Claim],
+        assumptions: Assumptions,
+        holders: Holders,
+        extractor_health: ExtractorHealth,
+        pools: PoolTracker,
+        pods: PodTracker,
+    ) -> None:
+        self._claims, self._assumptions, self._holders = claims, assumptions, holders
+        self._extractor_health, self._pools, self._pods = extractor_health, pools, pods
+        self.notices: list[Notice] = []
+
+    def apply(self, claim: Claim, now: float) -> Changes:
+        before = self._claims.get(claim.key)
+        changes = Changes()
+        if before is not None and before.meta.uid != claim.meta.uid:
+            changes = self._claim_gone(before, now)
+            before = None
+        self._claims[claim.key] = claim
+        uid = claim.meta.uid
+        unsettled = self._assumptions.is_unsettled(before) if before is not None else False
+        if claim.record is not None and _is_past_its_write(claim, before):
+            self._assumptions.ended[uid] = claim.record.attempt
+        if claim.allocation is None and claim.annotated:
+            self._assumptions.open_records[uid] = claim.key
+        else:
+            self._assumptions.open_records.pop(uid, None)
+        freed: frozenset[DeviceId] = frozenset()
+        if claim.allocation is not None:
+            if before is not None and before.allocation is None:
+                self._notice_breach(claim, claim.allocation)
+            ended = self._assumptions.assumed.pop(uid, None)
+            self._pods.node_backoff.cleared.pop(uid, None)
+            touched = self._pools.touch(self._holders.hold(claim, claim.allocation, claim.record))
+            if ended is not None:
+                self._pods.pending.placed(ended.pod)
+                # Who holds what may be as it was, but nothing of it is assumed any more.
+                touched |= frozenset(self._holders.ledger.devices_of(uid))
+        else:
+            assumption = self._assumptions.assumed.get(uid)
+            if assumption is not None and older(assumption.confirmed_at, claim.meta.resource_version):
+                del self._assumptions.assumed[uid]
+                assumption = None
+            touched = frozenset()
+            if assumption is None:
+                touched = freed = self._hold(claim)
+            if before is not None and before.allocation is not None:
+                self._pods.note_cleared(claim, before, now)
+        given = self._pools.freed(freed) | self._pods.repin(claim.key)
+        self._pods.note_idle(claim, now)
+        changes |= self._pools.judge_drivers(self._pools.breaches.look_at(claim), now)
+        if (
+            before is None
+            or (before.allocation is None) != (claim.allocation is None)
+            or unsettled != self._assumptions.is_unsettled(claim)
+        ):
+            given |= {hints.claim(*claim.key)}
+            self._pods.note_missing_of(claim, now)
+        return changes | Changes(given, self._pools.affinity_pools(d[:2] for d in touched))
+
+    def remove(self, key: ClaimKey, now: float) -> Changes:
+        claim = self._claims.pop(key, None)
+        return self._claim_gone(claim, now) if claim is not None else Changes()
+
+    def _claim_gone(self, claim: Claim, now: float) -> Changes:
+        uid = claim.meta.uid
+        self._pods.idle.pop(claim.key, None)
+        self._assumptions.ended.pop(uid, None)
+        self._assumptions.open_records.pop(uid, None)
+        self._assumptions.assumed.pop(uid, None)
+        self._pods.node_backoff.cleared.pop(uid, None)
+        self._extractor_health.forget(uid)
+        freed = self._pools.touch(self._holders.drop(uid))
+        given = self._pools.freed(freed) | self._pods.repin(claim.key) | {hints.claim(*claim.key)}
+        self._pods.note_missing_of(claim, now)
+        changes = Changes(given, self._pools.affinity_pools(d[:2] for d in freed))
+        return changes | self._pools.judge_drivers(self._pools.breaches.forget(uid), now)
+
+    def _hold(self, claim: Claim) -> frozenset[DeviceId]:
+        """Update the devices of a claim: those of its allocation, of the assumed one, or of an unsettled
+        record.
+
+        Returns the devices whose holders changed.
+        """
+        assumption = self._assumptions.assumed.get(claim.meta.uid)
+        if claim.allocation is not None:
+            return self._pools.touch(self._holders.hold(claim, claim.allocation, claim.record))
+        if assumption is not None:
+            return self._pools.touch(self._holders.hold(claim, assumption.allocation, assumption.record))
+        if claim.record is not None and self._assumptions.is_unsettled(claim):
+            return self._pools.touch(self._holders.hold_recorded(claim, claim.record))
+        return self._pools.touch(self._holders.drop(claim.meta.uid))
+
+    def _notice_breach(self, claim: Claim, allocation: Allocation) -> None:
+        """Report a device of an affinity pool that another allocator gave to a claim. The claim holds the
+        device like any other."""
+        own = claim.record is not None and allocation.fits(claim.record)
+        if own or claim.meta.uid in self._assumptions.assumed:
+            return
+        for result in allocation.results:
+            pool = self._pools.pools.get((result.driver, result.pool))
+            if pool is not None and pool.affinity and pool.usable and not result.admin:
+                text = (
+                    f"device {result.pool}/{result.device} was allocated to it by another allocator; "
+                    "see who tolerates the fence, and delete the pods of the claim"
+                )
+                self.notices.append(
+                    Notice(NoticeReason.FENCE_BREACHED, "ResourceClaim", *claim.key, text, claim.meta.uid)
+                )
+                return
+
+    def settle_extractions(self) -> Changes:
+        """Update the holders whose keys have been extracted since."""
+        touched = self._pools.touch(self._holders.derive_unextracted())
+        return Changes(self._pools.freed(touched), self._pools.affinity_pools(d[:2] for d in touched))
+
+    def rederive_steps(self, step: int) -> Iterator[Changes]:
+        """Derive all holders again from claims and assumptions, ``step`` claims at a time.
+
+        Events may be observed between two steps.
+        """
+        keys = {claim.meta.uid: key for key, claim in self._claims.items()}
+        uids = iter(tuple(dict.fromkeys((*self._holders.ledger.claims(), *keys))))
+        while chunk := list(islice(uids, step)):
+            touched: set[DeviceId] = set()
+            for uid in chunk:
+                touched |= self._pools.touch(self._holders.drop(uid))
+                claim = self._claims.get(keys.get(uid, ("", "")))
+                if claim is not None and claim.meta.uid == uid:
+                    touched |= self._hold(claim)
+            yield Changes(pools=self._pools.affinity_pools(d[:2] for d in touched))
+        pods = iter(tuple(self._pods.pods))
+        while some := list(islice(pods, step)):
+            for key in some:
+                if (pod := self._pods.pods.get(key)) is not None:
+                    self._pods.pin(pod)
+            yield Changes()
+        self._pods.pending.renew()
+
+    @contextmanager
+    def without(self, claim: Claim) -> Iterator[Hints]:
+        """Change the state as if the claim had no allocation. Yields the hints that this would give."""
+        pods = [self._pods.pods[key] for key in self._pods.pods_of_claim.get(claim.key, ())]
+        freed = self._pools.touch(self._holders.drop(claim.meta.uid))
+        nodes = {node for pod in pods if (node := self._pods.usage.drop(pod.key))}
+        try:
+            yield self._pools.freed(freed) | {hints.room_on(node) for node in nodes}
+        finally:
+            self._hold(claim)
+            for pod in pods:
+                self._pods.pin(pod)
+
+    def assume(self, uid: str, assumption: Assumption) -> None:
+        claim = self._claims.get(assumption.key)
+        if claim is None or claim.meta.uid != uid or claim.allocation is not None:
+            return
+        self._assumptions.assumed[uid] = assumption
+        self._pools.touch(self._holders.hold(claim, assumption.allocation, assumption.record))
+        self._pods.repin(claim.key)
+
+    def confirm(self, uid: str, resource_version: str, attempt: str = "") -> Changes:
+        assumption = self._assumptions.assumed.get(uid)
+        if assumption is None:
+            return Changes()
+        if attempt:
+            self._assumptions.ended[uid] = attempt
+        self._assumptions.assumed[uid] = replace(assumption, confirmed=True, confirmed_at=resource_version)
+        claim = self._claims.get(assumption.key)
+        if claim is not None and resource_version and older(resource_version, claim.meta.resource_version):
+            # The watch already shows a later version without the allocation: the claim was deallocated since.
+            return self.release_assumption(uid)
+        return Changes()
+
+    def doubt(self, uid: str) -> Changes:
+        """See :meth:`Engine.doubt`."""
+        assumption = self._assumptions.assumed.get(uid)
+        if assumption is None:
+            return Changes()
+        self._assumptions.assumed[uid] = replace(assumption, doubtful=True)
+        return Changes(frozenset({hints.claim(*assumption.key)}))
+
+    def release_assumption(self, uid: str, attempt: str = "") -> Changes:
+        """The assumed allocation was not stored, and the write of ``attempt`` can no longer succeed."""
+        assumption = self._assumptions.assumed.pop(uid, None)
+        if assumption is None:
+            return Changes()
+        if attempt:
+            self._assumptions.ended[uid] = attempt
+        claim = self._claims.get(assumption.key)
+        known = claim is not None and claim.meta.uid == uid
+        freed = (
+            self._hold(claim) if claim is not None and known else self._pools.touch(self._holders.drop(uid))
+        )
+        given = self._pools.freed(freed) | self._pods.repin(assumption.key) | {hints.claim(*assumption.key)}
+        return Changes(given, self._pools.affinity_pools(d[:2] for d in freed))
+
+
+def _is_past_its_write(claim: Claim, before: Claim | None) -> bool:
+    """Whether the write that the record of a claim announces can no longer succeed.
+
+    The write was sent for the resourceVersion that adding the record created. So any later version is proof:
+    one with an allocation, or a second one with the same record.
+    """
+    if claim.allocation is not None:
+        return True
+    return (
+        before is not None
+        and before.record is not None
+        and claim.record is not None
+        and before.record.attempt == claim.record.attempt
+        and before.meta.resource_version != claim.meta.resource_version
+    )

@@ -1,0 +1,320 @@
+"""The pods of the cluster: which of them wait, which claims they use, and on which node they count."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from sharing_affinity.api import (
+    Claim,
+    DeviceClass,
+    Node,
+    Pod,
+)
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.hints import Hint, Hints
+from sharing_affinity.engine.queue.node_backoff import NodeBackoff
+from sharing_affinity.engine.queue.pending_pods import PendingPods
+from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
+from sharing_affinity.engine.types import Changes, Options, PodKey
+from sharing_affinity.nodes import Usage, static_reason
+
+
+class PodTracker:
+    """Applies the events of pods, and follows the changes of their claims."""
+
+    def __init__(
+        self,
+        options: Options,
+        nodes: Mapping[str, Node],
+        claims: Mapping[ClaimKey, Claim],
+        assumptions: Assumptions,
+    ) -> None:
+        self._options, self._nodes, self._claims, self._assumptions = options, nodes, claims, assumptions
+        self.pods: dict[PodKey, Pod] = {}
+        self.usage = Usage()
+        self.pending = PendingPods()
+        self.node_backoff = NodeBackoff(options)
+        self.pods_of_claim: dict[ClaimKey, set[PodKey]] = {}
+        self._with_node: dict[ClaimKey, set[PodKey]] = {}
+        """Those of `pods_of_claim` that are bound to a node or nominated for one, and have not finished."""
+        self.extended: dict[str, str] = {}
+        """Extended resources that DeviceClasses map to devices, with the class."""
+        self.idle: dict[ClaimKey, float] = {}
+        """Allocated claims without a running pod, for :mod:`releases`. The value is the time since which no
+        pod has reserved the claim, or infinity while one has."""
+        self.tried: dict[PodKey, None] = {}
+        """Pods that kube-scheduler refused after their claims were allocated."""
+        self.scheduler_seen = float("-inf")
+        """When kube-scheduler last placed or refused a pod."""
+        self.bare: dict[PodKey, float] = {}
+        """Bound pods with an unallocated claim, and since when."""
+
+    def apply(self, pod: Pod, now: float) -> Changes:
+        before = self.pods.get(pod.key)
+        changes = Changes()
+        if before is not None and before.meta.uid != pod.meta.uid:
+            changes = self._pod_gone(before, now)
+            before = None
+        self.pods[pod.key] = pod
+        for key in self._claim_keys(before) - self._claim_keys(pod) if before is not None else ():
+            self._unlink(key, pod.key)
+        for key in self._claim_keys(pod):
+            self._link(key, pod)
+        if pod.node_name:
+            self._note_missing(pod, now)
+        elif before is None or not _same_request(before, pod):
+            self._put_or_drop(pod)
+        given: set[Hint] = set()
+        if _tie(before) != _tie(pod):
+            given |= self._follow_tie(pod, _tie(before), now)
+        if before is not None and (before.scheduled, before.refusal) != (pod.scheduled, pod.refusal):
+            self.scheduler_seen = now
+            if pod.refusal:
+                self._note_refusal(pod)
+        if freed := self.pin(pod):
+            given |= _left(pod, freed)
+        if pod.node_name and (before is None or not before.node_name or before.labels != pod.labels):
+            given |= _moved(pod)
+        return changes | Changes(frozenset(given))
+
+    def remove(self, key: PodKey, now: float) -> Changes:
+        pod = self.pods.pop(key, None)
+        return self._pod_gone(pod, now) if pod is not None else Changes()
+
+    def _pod_gone(self, pod: Pod, now: float) -> Changes:
+        for key in self._claim_keys(pod):
+            self._unlink(key, pod.key)
+        self.node_backoff.forget_pod(pod)
+        self.pending.drop(pod.key)
+        self.bare.pop(pod.key, None)
+        given = self._follow_tie(pod, _tie(pod), now, gone=True)
+        freed = self.usage.drop(pod.key)
+        return Changes(given | (_left(pod, freed) if freed else frozenset()))
+
+    def _follow_tie(self, pod: Pod, before: _Tie, now: float, *, gone: bool = False) -> Hints:
+        """A pod got a node, another nomination, or has ended. Returns the hints for pods that share its
+        claims."""
+        ended = gone or _tie(pod).ended
+        if ended or pod.node_name:
+            self.tried.pop(pod.key, None)
+        keys = self._claim_keys(pod)
+        for claim in (self._claims[key] for key in keys if key in self._claims):
+            self.note_idle(claim, now)
+            if ended:
+                self.node_backoff.pod_ended(claim.meta.uid, pod.meta.uid)
+        return frozenset(hints.claim(*key) for key in keys) if ended or before.node else frozenset()
+
+    def _note_refusal(self, pod: Pod) -> None:
+        claims = [self._claims.get(key) for key in self._claim_keys(pod)]
+        if claims and all(c is not None and c.allocation is not None for c in claims):
+            self.tried[pod.key] = None
+
+    def _waits(self, pod: Pod) -> bool:
+        """Whether the operator may have to allocate a claim for the pod."""
+        if (
+            pod.finished
+            or pod.meta.deleting
+            or pod.gates
+            or pod.scheduler not in self._options.scheduler_names
+        ):
+            return False
+        if pod.node_name:
+            return pod.key in self.bare
+        return bool(pod.claims) or not self.extended.keys().isdisjoint(pod.requests)
+
+    def _put_or_drop(self, pod: Pod) -> None:
+        if self._waits(pod):
+            self.pending.put(pod)
+        else:
+            self.pending.drop(pod.key)
+
+    def refresh_extended(self, classes: Mapping[str, DeviceClass]) -> None:
+        """Each DeviceClass has an implicit resource name, and possibly one of its own (KEP-5004)."""
+        before = self.extended
+        self.extended = {f"deviceclass.resource.kubernetes.io/{name}": name for name in classes}
+        self.extended |= {c.extended_resource: n for n, c in classes.items() if c.extended_resource}
+        if before.keys() != self.extended.keys():
+            for pod in self.pods.values():
+                if not pod.node_name and self._waits(pod) != (pod.key in self.pending):
+                    self._put_or_drop(pod)
+
+    def note_missing_of(self, claim: Claim, now: float) -> None:
+        for key in self.pods_of_claim.get(claim.key, ()):
+            if self.pods[key].node_name:
+                self._note_missing(self.pods[key], now)
+
+    def _note_missing(self, pod: Pod, now: float) -> None:
+        """Note whether a bound pod has an unallocated claim."""
+        claims = (self._claims.get(key) for key in self._claim_keys(pod)) if pod.scheduled else ()
+        if any(c is not None and self._assumptions.allocation_of(c) is None for c in claims):
+            self.bare.setdefault(pod.key, now)
+        else:
+            self.bare.pop(pod.key, None)
+        if self._waits(pod) != (pod.key in self.pending):
+            self._put_or_drop(pod)
+
+    def lasting_hints(self, key: PodKey) -> Hints:
+        """The hints that every parked pod waits for, whatever the answer was.
+
+        Pools and device classes do not matter to a pod whose claims are allocated.
+        """
+        pod = self.pods.get(key)
+        if pod is None:
+            return frozenset()
+        found: set[Hint] = {hints.POOLS} if pod.requests.keys() & self.extended.keys() else set()
+        for name in {entry.claim for entry in pod.claims if entry.claim}:
+            found.add(hints.claim(key[0], name))
+            claim = self._claims.get((key[0], name))
+            if claim is not None and self._assumptions.allocation_of(claim) is None:
+                found.add(hints.POOLS)
+                for request in claim.requests:
+                    found |= {hints.device_class(spec.device_class) for _, spec in request.alternatives()}
+        return frozenset(found)
+
+    def _claim_keys(self, pod: Pod) -> set[ClaimKey]:
+        return {(pod.meta.namespace, c.claim) for c in pod.claims if c.claim}
+
+    def _link(self, claim: ClaimKey, pod: Pod) -> None:
+        self.pods_of_claim.setdefault(claim, set()).add(pod.key)
+        if (pod.node_name or pod.nominated_node) and not pod.finished:
+            self._with_node.setdefault(claim, set()).add(pod.key)
+        else:
+            _discard(self._with_node, claim, pod.key)
+
+    def _unlink(self, claim: ClaimKey, pod: PodKey) -> None:
+        _discard(self.pods_of_claim, claim, pod)
+        _discard(self._with_node, claim, pod)
+
+    def note_idle(self, claim: Claim, now: float) -> None:
+        runs = any(self.pods[key].node_name for key in self._with_node.get(claim.key, ()))
+        if claim.allocation is None or claim.record is None or runs:
+            self.idle.pop(claim.key, None)
+        elif claim.reserved_for:
+            self.idle[claim.key] = float("inf")
+        else:
+            self.idle[claim.key] = min(now, self.idle.get(claim.key, now))
+
+    def note_cleared(self, claim: Claim, before: Claim, now: float) -> None:
+        """A claim lost its allocation, and pods that share it still wait for a node.
+
+        Begin a cool-down if kube-scheduler may be binding one of them to the node of the allocation. Exclude
+        the node for the pods from which the allocation was taken. If the last pod that ran has ended, it was
+        taken from none.
+        """
+        name = before.allocation.node if before.allocation is not None else None
+        waiting = {pod.meta.uid: pod for pod in self.waiting_pods(claim)}
+        if name is None or not waiting:
+            return
+        node = self._nodes.get(name)
+        coming = [
+            uid for uid, pod in waiting.items() if node is not None and static_reason(pod, node) is None
+        ]
+        if coming:
+            self.node_backoff.clear(claim.meta.uid, name, frozenset(coming), now)
+        if any(uid not in waiting for uid in before.reserved_for):
+            return
+        for uid in before.reserved_for or waiting:
+            self.tried.pop(waiting[uid].key, None)
+            self.node_backoff.exclude(waiting[uid], name, now)
+
+    def live_pods(self, claim: Claim) -> list[Pod]:
+        """The pods that reference a claim and have not ended."""
+        pods = (self.pods[key] for key in self.pods_of_claim.get(claim.key, ()))
+        return [pod for pod in pods if _lives(pod, claim)]
+
+    def waiting_pods(self, claim: Claim) -> list[Pod]:
+        """The pods that reference a claim and have no node."""
+        return [pod for pod in self.live_pods(claim) if not pod.node_name]
+
+    def tied_to(self, claim: Claim, pod: PodKey) -> str:
+        """The node of another pod that shares the claim, or is nominated for the node. No other node will
+        do."""
+        others = (self.pods[key] for key in self._with_node.get(claim.key, ()) if key != pod)
+        return next((p.node_name or p.nominated_node for p in others if _lives(p, claim)), "")
+
+    def repin(self, claim: ClaimKey) -> Hints:
+        """Count the pods of a claim on other nodes, or on none. Returns the hints for the room that they
+        leave."""
+        pods = [self.pods[key] for key in self.pods_of_claim.get(claim, ())]
+        left = [_left(pod, node) for pod in pods if (node := self.pin(pod))]
+        return frozenset().union(*left)
+
+    def pin(self, pod: Pod) -> str:
+        """Count a pod on its node, or on the only node that it can get. Returns the node that has more room
+        now."""
+        if pod.finished:
+            return self.usage.drop(pod.key)
+        coming = self.pinned_node(pod) if self._is_coming(pod) else ""
+        return self.usage.assign(pod, pod.node_name or coming or pod.nominated_node)
+
+    def _is_coming(self, pod: Pod) -> bool:
+        """Whether a claim was allocated for this pod. Pods that only share the claim may never get to the
+        node."""
+        for claim in (self._claims[key] for key in self._claim_keys(pod) if key in self._claims):
+            assumption = self._assumptions.assumed.get(claim.meta.uid)
+            if pod.meta.uid in claim.reserved_for or (assumption is not None and assumption.pod == pod.key):
+                return True
+        return False
+
+    def pinned_node(self, pod: Pod) -> str:
+        """The node that the allocated claims of a pod select, or empty."""
+        for key in self._claim_keys(pod):
+            claim = self._claims.get(key)
+            allocation = self._assumptions.allocation_of(claim) if claim is not None else None
+            if allocation is not None and allocation.node is not None:
+                return allocation.node
+        return ""
+
+    def pinned_if_whole(self, key: PodKey) -> str:
+        """As :meth:`pinned_node`, if all claims of the pod are allocated."""
+        pod = self.pods.get(key)
+        if pod is None or not pod.claims:
+            return ""
+        for entry in pod.claims:
+            claim = self._claims.get((key[0], entry.claim))
+            if not entry.not_needed and (claim is None or self._assumptions.allocation_of(claim) is None):
+                return ""
+        return self.pinned_node(pod)
+
+
+def _lives(pod: Pod, claim: Claim) -> bool:
+    """Whether a pod that references the claim has not ended, and may use the claim."""
+    return not pod.finished and not pod.meta.deleting and claim.owner_pod in ("", pod.meta.uid)
+
+
+def _discard(pods: dict[ClaimKey, set[PodKey]], claim: ClaimKey, pod: PodKey) -> None:
+    here = pods.get(claim, set())
+    here.discard(pod)
+    if not here:
+        pods.pop(claim, None)
+
+
+def _same_request(before: Pod, after: Pod) -> bool:
+    """Whether nothing changed that a decision depends on. Conditions and annotations do not count."""
+    same = replace(after, meta=before.meta, scheduled=before.scheduled, refusal=before.refusal)
+    return before.meta.deleting == after.meta.deleting and before == same
+
+
+class _Tie(NamedTuple):
+    """The node that a pod is on or nominated for, which other pods of its claims have to share."""
+
+    node: str = ""
+    ended: bool = False
+
+
+def _tie(pod: Pod | None) -> _Tie:
+    if pod is None:
+        return _Tie()
+    return _Tie(pod.node_name or pod.nominated_node, pod.finished or pod.meta.deleting)
+
+
+def _left(pod: Pod, node: str) -> Hints:
+    """The hints when a pod no longer counts on a node."""
+    return frozenset({hints.room_on(node), hints.room_on(hints.ANYWHERE)}) | _moved(pod)
+
+
+def _moved(pod: Pod) -> Hints:
+    """The hints for pods with inter-pod affinity or topology spread."""
+    return frozenset({hints.neighbours(pod.meta.namespace), hints.neighbours(hints.ANYWHERE)})
