@@ -6,8 +6,8 @@ works in this order:
 1. Read the claims (:mod:`pod_claims`). Another component may be responsible for the pod.
 2. Extract the affinity keys. An error in an extractor or a claim ends the attempt, so that the answer does
    not depend on the order of the search.
-3. Try the nodes in order (:mod:`node_order`). Skip a node that the pod cannot use, and search for devices on
-   the others (`allocator/search.py`).
+3. Try the nodes in order (:mod:`node_order`). Skip a node that the pod cannot use (:mod:`filters`), search
+   for devices on the others (`allocator/search.py`), and take the best (:mod:`scores`).
 4. Return the allocations to write, or the reason for each node.
 
 A decision changes no state but the queues of evaluations.
@@ -26,6 +26,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
+from sharing_affinity.engine.placement import filters, scores
 from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
 from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.node_order import Choice, choose, ordered
@@ -53,8 +54,6 @@ from sharing_affinity.nodes import (
     Neighbours,
     namespaces_around,
     resource_fit,
-    static_reason,
-    volume_reason,
 )
 from sharing_affinity.pools import Pool, PoolId
 
@@ -191,47 +190,18 @@ class Placer:
             nodes = (state.nodes[n] for n in sorted(names) if n in state.nodes) if "" not in names else None
             for node in nodes if nodes is not None else state.nodes.values():
                 here = any(np.pool.id == pool_id for np in state.pool_cache.node_pools(node))
-                if here and not self._constraint(pod_claims, node):
+                if here and not filters.constraint(self._state, pod_claims, node):
                     return pool
         return None
 
     def misfit(self, key: PodKey) -> Finding | None:
         """Why a pod cannot run on the node that its claims select."""
         node = self._state.nodes.get(self._state.pinned_if_whole(key))
-        return self._constraint(PodClaims(self._state.pods[key]), node) if node is not None else None
-
-    # --- nodes ----------------------------------------------------------------------------------------------
-
-    def _constraint(self, pod_claims: PodClaims, node: Node) -> Finding | None:
-        """Why the pod cannot use a node: its constraints, its volumes, or claims allocated elsewhere."""
-        state = self._state
-        reason = static_reason(pod_claims.pod, node)
-        if reason is not None:
-            return reason
-        for claim in pod_claims.allocated:
-            held = state.allocation_of(claim)
-            selector = held.node_selector if held is not None else None
-            if selector is not None and not selector.matches(node.name, node.labels):
-                return Cause.CLAIM_ELSEWHERE(claim=claim.meta.name)
-        return volume_reason(pod_claims.pod, node, state.volume_claims, state.volumes)
-
-    def _time_constraint(
-        self, pod_claims: PodClaims, node: Node, now: float
-    ) -> tuple[Finding | None, float | None]:
-        """Why the pod cannot use a node for a while, and until when."""
-        state = self._state
-        for claim in pod_claims.ours:
-            cleared = state.node_backoff.cleared.get(claim.meta.uid)
-            if cleared is not None and now < cleared.until and cleared.node != node.name:
-                return Cause.COOL_DOWN(), cleared.until
-            if state.tied_to(claim, pod_claims.pod.key) not in ("", node.name):
-                return Cause.SHARED_ELSEWHERE(), None
-        if node.name == pod_claims.pod.nominated_node:
-            return None, None
-        exclusion = state.node_backoff.of(pod_claims.pod).get(node.name)
-        if exclusion is not None and now < exclusion.until:
-            return Cause.REFUSED_BEFORE(), exclusion.until
-        return None, None
+        return (
+            filters.constraint(self._state, PodClaims(self._state.pods[key]), node)
+            if node is not None
+            else None
+        )
 
     # --- placing --------------------------------------------------------------------------------------------
 
@@ -333,10 +303,10 @@ class Placer:
             if solution is None:
                 continue
             fitting += 1
-            if best is None or solution.new_locks < best[0].new_locks:
+            if best is None or scores.score(solution) > scores.score(best[0]):
                 best = (solution, node)
             enough = fitting >= MAX_COMPARED or (single and not packed)
-            if not self._state.options.scoring or not solution.new_locks or enough:
+            if not self._state.options.scoring or scores.score(solution) == scores.BEST or enough:
                 break
             if node.name == pod_claims.pod.nominated_node:
                 break
@@ -348,14 +318,14 @@ class Placer:
 
     def _fit(self, pod_claims: PodClaims, node: Node, now: float, log: _Log) -> Fit:
         state = self._state
-        reason = self._constraint(pod_claims, node)
+        reason = filters.constraint(self._state, pod_claims, node)
         if reason is None:
             if log.neighbours is None:
                 log.neighbours = Neighbours(pod_claims.pod, state.usage, state.nodes)
             reason = log.neighbours.reason(node)
             log.looks_around = log.looks_around or reason is not None
         if reason is None:
-            reason, until = self._time_constraint(pod_claims, node, now)
+            reason, until = filters.time_constraint(self._state, pod_claims, node, now)
             if until is not None:
                 log.retry.append(until)
         if reason is not None:
