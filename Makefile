@@ -1,4 +1,5 @@
 # Everything starts here and needs only make and Python >= 3.11: the first target that needs packages makes .venv.
+#   make try                  who shares a device and who waits, without a cluster
 #   make demo                 the story, on a real cluster of its own
 #   make test                 all tests that this host can run
 #   make help                 the rest
@@ -30,20 +31,32 @@ comma := ,
 export NO_PROXY := $(if $(NO_PROXY),$(NO_PROXY)$(comma),$(if $(no_proxy),$(no_proxy)$(comma)))localhost,127.0.0.1,::1
 export no_proxy := $(NO_PROXY)
 export PYTHONUNBUFFERED := 1
-unexport PYTHONHOME PYTHONPATH VIRTUAL_ENV
+unexport PYTHONHOME PYTHONPATH PYTHONSAFEPATH VIRTUAL_ENV
+# Without bytecode, every process compiles its imports again, which takes seconds.
+unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help bootstrap demo test test-long ci lint format bench docs images release build lock clean
+.PHONY: help python bootstrap try demo test test-long ci lint format bench docs images release build lock clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 20
-	@echo '  variables: PYTHON=, CLUSTER=auto|local|kind|current, KEEP=1 (demo), STAGES="unit integration", ARGS="-k word" (test)'
+	@echo '  variables: PYTHON=, FILE= (try), CLUSTER=auto|local|kind|current, KEEP=1 (demo), STAGES="unit integration", ARGS="-k word" (test)'
 
-bootstrap: ## make .venv from the lock file (all others do it themselves)
+python:
 	@if [ -z "$(PYTHON)" ]; then echo 'Python 3.11 or newer is needed and none was found. Debian, Ubuntu: apt-get install -y python3' >&2; exit 2; fi
+	@"$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
+		echo 'Python 3.11 or newer is needed, and $(PYTHON) is not. Name one: make PYTHON=/path/to/python3.11' >&2; exit 2; }
 	@mkdir -p "$(ROOT)/.cache/home"
-	@"$(PYTHON)" tools/bootstrap.py
 
-demo: bootstrap ## the story on a real cluster; CLUSTER=local|kind|current picks one, KEEP=1 leaves it up
+bootstrap: python ## make .venv from the lock file (all others do it themselves)
+	@"$(PYTHON)" -m tools.bootstrap
+
+try: python ## who shares a device, who waits and why, without a cluster; FILE= takes your manifests
+	@"$(PYTHON)" -m tools.bootstrap cli
+	@exec "$(PY)" -m tools.try_it
+
+demo: python ## the story on a real cluster; CLUSTER=local|kind|current picks one, KEEP=1 leaves it up
+	@"$(PYTHON)" -m e2e.forecast "$(or $(CLUSTER),auto)"
+	@"$(PYTHON)" -m tools.bootstrap
 	@exec "$(PY)" -m e2e.demo --cluster "$(or $(CLUSTER),auto)"
 
 test: bootstrap ## all tests this host can run; STAGES= and ARGS= narrow it
@@ -78,8 +91,8 @@ images: bootstrap ## container images, without a Docker daemon
 release: bootstrap ## images, chart, manifests and command line into dist/release; VERSION= REGISTRY=, PUSH=1 pushes
 	@exec "$(PY)" -m tools.release --version "$(VERSION)" --registry "$(REGISTRY)" $(if $(PUSH),--push)
 
-lock: bootstrap ## resolve requirements.lock anew from pyproject.toml
-	@exec "$(PY)" -m tools.lock $(ARGS)
+lock: python ## update uv.lock from pyproject.toml; ARGS=--upgrade takes the newest versions
+	@exec "$(PYTHON)" -m tools.bootstrap --lock $(ARGS)
 
 clean: ## remove .venv and caches of this clone; clusters: python -m e2e down
 	@rm -rf .venv .cache .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache dist build

@@ -37,7 +37,7 @@ SOURCES = (
     "crds",
     "manifests",
     "charts",
-    "e2e/images",
+    "uv.lock",
     "pyproject.toml",
     "README.md",
     "LICENSE",

@@ -1,5 +1,5 @@
-"""The images that clusters run: named here, described by the Dockerfiles beside this file, and also
-made without Docker.
+"""The images that clusters run: named here, described by the Dockerfiles of operator and driver, and
+also made without Docker.
 
 Nothing is tagged `latest`, whose default pull policy would ask a registry that does not exist.
 `localhost` is no host to pull from either: an image that was not loaded is an error at once, not a

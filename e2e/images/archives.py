@@ -21,17 +21,18 @@ from pathlib import Path
 
 from e2e import build, debian, images, paths, versions
 from e2e.errors import ClusterError
+from e2e.images import bytecode
 from e2e.locking import exclusive
 from e2e.oci import ImageConfig, Layer, write_archive, write_layout
-from tools.bootstrap import environment, find_pip
+from tools import uv
 
 ROOT = Path(__file__).parents[2]
-#: This folder, in any revision of the repository.
+#: Where earlier revisions have their locks, entry points and Dockerfiles.
 IMAGES = Path("e2e/images")
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
 KEPT = 4
 # Change this if the way of building changes the result.
-RECIPE = "2"
+RECIPE = "3"
 
 BASE_PACKAGES = ("python3", "libstdc++6", "coreutils")
 # Not followed: only maintainer scripts need them, and none is run.
@@ -49,13 +50,13 @@ MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 class Application:
     """A Python program that becomes an image.
 
-    `lock` is the file in this folder that has its dependencies; `sources` are folders of the repository, with
+    `name` is its folder, and the extra with its dependencies; `sources` are folders of the repository, with
     where they go below the application's folder; `command` is the program's name on PATH, the entry point,
     and `module` what it runs.
     """
 
     image: str
-    lock: str
+    name: str
     sources: tuple[tuple[str, str], ...]
     command: str
     module: str
@@ -64,7 +65,7 @@ class Application:
 
 OPERATOR = Application(
     images.OPERATOR,
-    "operator.lock",
+    "operator",
     (
         ("operator/kubernetes_cel", "kubernetes_cel"),
         ("operator/sharing_affinity", "sharing_affinity"),
@@ -77,7 +78,7 @@ OPERATOR = Application(
 )
 DRIVER = Application(
     images.DRIVER,
-    "driver.lock",
+    "driver",
     (
         ("operator/kubernetes_cel", "kubernetes_cel"),
         ("operator/sharing_affinity", "sharing_affinity"),
@@ -115,7 +116,7 @@ def application_archive(application: Application, root: Path = ROOT, image: str 
     """
     folder = paths.cache_dir() / "images"
     name = image or application.image
-    lock = (root / IMAGES / application.lock).read_bytes()
+    lock = _requirements(application, root)
     key = _key("application", debian.release(), name, lock, *_source_bytes(application, root))
     archive = folder / f"{application.command}-{key}.tar"
     with exclusive(paths.cache_dir() / "images.lock", "another process is making images"):
@@ -138,13 +139,14 @@ def application_layout(application: Application, root: Path, folder: Path) -> st
 
 def _contents(application: Application, root: Path, architecture: str) -> tuple[list[bytes], ImageConfig]:
     """The layers of an image and what it runs, for any architecture that Debian and the wheels have."""
-    lock = root / IMAGES / application.lock
+    lock = _requirements(application, root)
     base = _cached(
         f"base-{architecture}-{_key(debian.release())}", functools.partial(_base_layer, architecture)
     )
+    python = _python_of(base.read_bytes())
     wheels = _cached(
-        f"{application.command}-wheels-{architecture}-{_key(debian.release(), lock.read_bytes())}",
-        lambda: _wheels_layer(lock, _python_of(base), MACHINES[architecture]),
+        f"{application.command}-wheels-{architecture}-{_key(debian.release(), lock)}",
+        lambda: _wheels_layer(lock, python, MACHINES[architecture]),
     )
     config = ImageConfig(
         architecture,
@@ -152,13 +154,13 @@ def _contents(application: Application, root: Path, architecture: str) -> tuple[
         user=application.user,
         environment={"PYTHONPATH": f"/{APPLICATION}", "PYTHONDONTWRITEBYTECODE": "1"},
     )
-    return [base.read_bytes(), wheels.read_bytes(), _code_layer(application, root)], config
+    return [base.read_bytes(), wheels.read_bytes(), _code_layer(application, root, python)], config
 
 
 def _build_with_docker(application: Application, root: Path, name: str, archive: Path) -> None:
     """The same image from its Dockerfile, for hosts without Debian's packages."""
     print(f"building {name} with docker, since there is no apt-get here", flush=True)
-    dockerfile = root / IMAGES / f"Dockerfile.{Path(application.lock).stem}"
+    dockerfile = _file(application, root, "Dockerfile", f"Dockerfile.{application.name}")
     partial = archive.with_name(f"{archive.name}.partial")
     partial.parent.mkdir(parents=True, exist_ok=True)
     # Attestations make an image an index with a platform that no node can import.
@@ -195,6 +197,7 @@ def _base_layer(architecture: str) -> bytes:
     layer.folder("tmp", 0o1777)
     for name in ("proc", "sys", "dev", "run", "root"):
         layer.folder(name, 0o755)
+    bytecode.add(layer, _python_of(layer.content()))
     return layer.content()
 
 
@@ -208,42 +211,47 @@ def _place(name: str) -> str | None:
     return None if name.startswith(UNWANTED) else name
 
 
-def _wheels_layer(lock: Path, python: str, machine: str) -> bytes:
+def _file(application: Application, root: Path, name: str, earlier: str) -> Path:
+    path = root / application.name / name
+    return path if path.exists() else root / IMAGES / earlier
+
+
+def _requirements(application: Application, root: Path) -> str:
+    """The pins of a revision. A tree that was extracted without its lock file gets the present ones."""
+    if (earlier := root / IMAGES / f"{application.name}.lock").exists():
+        return earlier.read_text()
+    return uv.export(f"--extra={application.name}", project=root if (root / "uv.lock").exists() else ROOT)
+
+
+def _wheels_layer(requirements: str, python: str, machine: str) -> bytes:
     """The locked wheels for the image's Python and C library, which need not be this host's."""
-    platforms = [f"manylinux_2_{minor}_{machine}" for minor in range(36, 4, -1)]
-    platforms += [f"manylinux2014_{machine}", "any"]
+    target = (f"--python-version={python}", f"--python-platform={machine}-manylinux_2_36")
     with tempfile.TemporaryDirectory() as folder:
-        command = [*find_pip(), "install", "--quiet", "--target", folder, "--no-deps", "--require-hashes"]
-        command += [
-            "--only-binary=:all:",
-            "--no-compile",
-            "--implementation=cp",
-            f"--python-version={python}",
-        ]
-        command += [f"--platform={platform}" for platform in platforms]
-        run = subprocess.run(
-            [*command, "-r", str(lock)], env=environment(), capture_output=True, text=True, timeout=900
-        )
-        if run.returncode:
-            raise ClusterError(f"pip cannot fetch {lock.name}: {run.stderr.strip()}")
+        try:
+            uv.install(requirements, "--target", folder, *target)
+        except uv.SetupError as error:
+            raise ClusterError(f"cannot fetch the wheels of an image: {error}") from None
+        Path(folder, ".lock").unlink(missing_ok=True)
         shutil.rmtree(Path(folder) / "bin", ignore_errors=True)  # scripts with this host's interpreter
         layer = Layer()
         layer.tree(Path(folder), APPLICATION)
+        bytecode.add(layer, python)
         return layer.content()
 
 
-def _code_layer(application: Application, root: Path) -> bytes:
+def _code_layer(application: Application, root: Path, python: str) -> bytes:
     layer = Layer()
     for source, target in application.sources:
         layer.tree(root / source, f"{APPLICATION}/{target}")
+    bytecode.add(layer, python)
     layer.symlink("usr/local/bin/python3", "/usr/bin/python3")  # where the Dockerfiles' base has it
-    script = root / IMAGES / application.command
+    script = _file(application, root, "entrypoint", application.command)
     layer.file(f"usr/local/bin/{application.command}", script.read_bytes(), 0o755)
     return layer.content()
 
 
 def _source_bytes(application: Application, root: Path) -> list[bytes]:
-    found = [(root / IMAGES / application.command).read_bytes()]
+    found = [_file(application, root, "entrypoint", application.command).read_bytes()]
     for source, target in application.sources:
         for path in sorted((root / source).rglob("*")):
             if path.is_file() and "__pycache__" not in path.parts:
@@ -262,11 +270,11 @@ def _cached(name: str, make: Callable[[], bytes]) -> Path:
     return path
 
 
-def _python_of(base: Path) -> str:
+def _python_of(base: bytes) -> str:
     """The version of Python in a base layer, as "3.11"."""
-    found = re.search(rb"usr/bin/python(3\.\d+)\x00", base.read_bytes())
+    found = re.search(rb"usr/bin/python(3\.\d+)\x00", base)
     if found is None:
-        raise ClusterError(f"no Python in {base}")
+        raise ClusterError("no Python in the base layer")
     return found[1].decode()
 
 

@@ -1,180 +1,156 @@
-"""The parts of the set-up program that need no network: decisions and messages."""
+"""The set-up: obtaining uv, and installing from the user's mirror, which is a server of the test."""
 
-from __future__ import annotations
-
-import ast
+import functools
+import hashlib
+import http.server
 import os
-import sys
+import platform
+import subprocess
+import threading
+import zipfile
 from pathlib import Path
 
 import pytest
 
-from tools import bootstrap
+from tools import bootstrap, uv
 
 ROOT = Path(__file__).parents[2]
+SYSTEMS = ("manylinux_2_17", "musllinux_1_1", "macosx_11_0")
+UV_WHEEL = f"uv-1.2.3-py3-none-{'.'.join(f'{system}_{platform.machine()}' for system in SYSTEMS)}.whl"
+
+
+class Index(http.server.SimpleHTTPRequestHandler):
+    def do_GET(self):
+        if self.headers["Authorization"] == "Basic bWU6cEBzcw==":
+            super().do_GET()
+        else:
+            self.send_error(401)
 
 
 @pytest.fixture
-def clone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A clone with nothing but the files that count, and the program's paths pointing into it."""
-    for name in [name for name in os.environ if name.startswith("PIP_")]:
-        monkeypatch.delenv(name)  # without the settings of the user
-    (tmp_path / "pyproject.toml").write_text("[project]\n")
-    (tmp_path / "requirements.lock").write_text("one==1.0 \\\n    --hash=sha256:00\ntwo==2 ; x\n")
-    monkeypatch.setattr(bootstrap, "ROOT", tmp_path)
-    monkeypatch.setattr(bootstrap, "VENV", tmp_path / ".venv")
-    monkeypatch.setattr(bootstrap, "CACHE", tmp_path / ".cache")
-    monkeypatch.setattr(bootstrap, "LOCK", tmp_path / "requirements.lock")
-    monkeypatch.setattr(bootstrap, "STAMP", tmp_path / ".venv" / "stamp.json")
-    return tmp_path
+def mirror(tmp_path, monkeypatch):
+    """An index with a login, which only pip.conf names."""
+    uv.find()
+    for name in [name for name in os.environ if name.startswith(("PIP_", "UV_"))]:
+        monkeypatch.delenv(name)
+    with http.server.ThreadingHTTPServer(
+        ("127.0.0.1", 0), functools.partial(Index, directory=tmp_path)
+    ) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        url = f"http://me:p%40ss@127.0.0.1:{server.server_port}/"
+        (tmp_path / "pip.conf").write_text(
+            f"[install]\nindex-url = {url}\nextra-index-url =\nfind-links = /gone\n"
+        )
+        monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
+        monkeypatch.setenv("UV_NO_CONFIG", "1")
+        monkeypatch.setenv("UV_NO_CACHE", "1")
+        yield tmp_path
+        server.shutdown()
+
+
+def publish(mirror, name, files):
+    wheel = mirror / name.partition("-")[0] / name
+    wheel.parent.mkdir(exist_ok=True)
+    with zipfile.ZipFile(wheel, "w") as archive:
+        for path, text in files.items():
+            archive.writestr(path, text)
+    return f"sha256:{hashlib.sha256(wheel.read_bytes()).hexdigest()}"
 
 
 @pytest.fixture
-def calls(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Record what would be installed. .venv itself is created."""
-    seen: list[str] = []
-    monkeypatch.setattr(bootstrap, "find_pip", lambda: ["pip"])
-    monkeypatch.setattr(bootstrap, "install", lambda command, what, total=0: seen.append(what))
-    return seen
+def clone(mirror, monkeypatch):
+    """A clone without uv. Its lock file has an address that leads nowhere."""
+    digest = publish(mirror, UV_WHEEL, {"uv-1.2.3.data/scripts/uv": "#!/bin/sh\necho from the wheel"})
+    wheel = f'{{ url = "unused/{UV_WHEEL}", hash = "{digest}" }}'
+    (mirror / "uv.lock").write_text(f'[[package]]\nname = "uv"\nversion = "1.2.3"\nwheels = [\n{wheel},\n]\n')
+    (mirror / "bin").mkdir()
+    monkeypatch.setenv("PATH", str(mirror / "bin"))
+    monkeypatch.setattr(uv, "ROOT", mirror)
+    monkeypatch.setattr(uv, "CACHE", mirror / ".cache")
+    return mirror
 
 
-def test_an_old_interpreter_can_parse_the_script() -> None:
-    source = (ROOT / "tools" / "bootstrap.py").read_text()
-    ast.parse(source, feature_version=(3, 6))
+def put_on_path(clone, script):
+    (clone / "bin/uv").write_text(f"#!/bin/sh\n{script}")
+    (clone / "bin/uv").chmod(0o755)
 
 
-def test_an_old_interpreter_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "version_info", (3, 9, 2))
-    problem = bootstrap.old_python()
-    assert problem is not None
-    assert "Python 3.11 or newer is needed" in problem
-    assert "is 3.9" in problem
-    assert "make PYTHON=" in problem
+def test_uv_is_fetched_from_the_mirror_once(clone):
+    uv.find()
+    (clone / "uv" / UV_WHEEL).unlink()
+    assert uv.run("--version") == "from the wheel\n"
 
 
-def test_second_call_does_nothing(clone: Path, calls: list[str]) -> None:
-    bootstrap.bootstrap()
-    assert calls == ["packages", "this project"]
-    bootstrap.bootstrap()
-    assert calls == ["packages", "this project"]
+def test_a_changed_wheel_of_uv_is_refused(clone):
+    publish(clone, UV_WHEEL, {"uv-1.2.3.data/scripts/uv": "other"})
+    with pytest.raises(uv.SetupError, match="differs from the hash"):
+        uv.find()
+    assert not list(clone.glob(".cache/*"))
 
 
-def test_changed_lock_installs_anew_and_changed_project_only_itself(clone: Path, calls: list[str]) -> None:
-    bootstrap.bootstrap()
-    calls.clear()
-    old_package = clone / ".venv" / "old-package"
-    old_package.touch()
-    (clone / "pyproject.toml").write_text("[project]\nname = 'x'\n")
-    bootstrap.bootstrap()
-    assert calls == ["this project"]
-    assert old_package.exists()
-    calls.clear()
-    (clone / "requirements.lock").write_text("one==1.1\n")
-    bootstrap.bootstrap()
-    assert calls == ["packages", "this project"]
-    assert not old_package.exists()
-
-
-def test_interrupted_run_is_done_again(
-    clone: Path, calls: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def interrupted(command: list[str], what: str, total: int = 0) -> None:
-        if what == "this project":
-            raise KeyboardInterrupt
-        calls.append(what)
-
-    with monkeypatch.context() as patch:
-        patch.setattr(bootstrap, "install", interrupted)
-        with pytest.raises(KeyboardInterrupt):
-            bootstrap.bootstrap()
-    leftover = clone / ".venv" / "half-done"
-    leftover.touch()
-    bootstrap.bootstrap()
-    assert calls == ["packages", "packages", "this project"]
-    assert not leftover.exists()
-
-
-def test_damaged_stamp_counts_as_none(clone: Path, calls: list[str]) -> None:
-    bootstrap.bootstrap()
-    (clone / ".venv" / "stamp.json").write_text("{")
-    bootstrap.bootstrap()
-    assert calls == ["packages", "this project"] * 2
-
-
-def test_a_moved_clone_is_set_up_again(
-    clone: Path, calls: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Scripts in .venv hold absolute paths."""
-    bootstrap.bootstrap()
-    moved = bootstrap.found()
-    moved["place"] = "/elsewhere/.venv"
-    bootstrap.write_stamp(moved)
-    bootstrap.bootstrap()
-    assert calls == ["packages", "this project"] * 2
-
-
-def test_environment_keeps_index_settings_and_drops_misleading_ones(
-    clone: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for name in ("PIP_TARGET", "PIP_PREFIX", "PYTHONPATH", "PYTHONHOME"):
-        monkeypatch.setenv(name, "/somewhere")
-    monkeypatch.setenv("PIP_USER", "1")
-    monkeypatch.setenv("PIP_INDEX_URL", "mirror")
-    monkeypatch.setenv("HTTPS_PROXY", "proxy")
-    env = bootstrap.environment()
-    assert not {"PIP_TARGET", "PIP_PREFIX", "PYTHONPATH", "PYTHONHOME"} & set(env)
-    assert (env["PIP_USER"], env["PIP_INDEX_URL"], env["HTTPS_PROXY"]) == ("0", "mirror", "proxy")
-
-
-@pytest.mark.parametrize("home", [None, "", "/nonexistent"])
-def test_a_missing_home_is_replaced_by_a_folder_in_the_cache(
-    clone: Path, monkeypatch: pytest.MonkeyPatch, home: str | None
-) -> None:
-    if home is None:
-        monkeypatch.delenv("HOME", raising=False)
-    else:
-        monkeypatch.setenv("HOME", home)
-    env = bootstrap.environment()
-    assert env["HOME"] == str(clone / ".cache" / "home")
-    assert Path(env["HOME"]).is_dir()
-    assert env["PIP_CACHE_DIR"].startswith(str(clone))
-
-
-def test_home_of_the_user_stays(clone: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("HOME", str(clone))
-    assert bootstrap.environment()["HOME"] == str(clone)
+def test_a_mirror_without_uv_gets_advice(clone):
+    (clone / "uv" / UV_WHEEL).unlink()
+    with pytest.raises(uv.SetupError, match=r"does not have it.*PIP_INDEX_URL"):
+        uv.find()
 
 
 @pytest.mark.parametrize(
-    ("output", "advice"),
-    [
-        ("ERROR: No space left on device", "the disk is full"),
-        ("ERROR: THESE PACKAGES DO NOT MATCH THE HASHES", "differs from what requirements.lock pins"),
-        ("SSLError: CERTIFICATE_VERIFY_FAILED", "Set PIP_CERT"),
-        ("ReadTimeoutError: Read timed out.", "set HTTPS_PROXY"),
-        ("ERROR: No matching distribution found for x", "no ready-made wheel"),
-        ("ERROR: something else", "something else"),
-    ],
+    ("version", "used"), [("1.2.3", True), ("1.2.10", True), ("1.2.2", False), ("1.3.0", False)]
 )
-def test_failures_say_what_to_do(output: str, advice: str) -> None:
-    text = bootstrap.diagnose(["pip", "install"], output)
-    assert advice in text
-    assert output.splitlines()[-1] in text
+def test_uv_on_path_is_used_if_its_version_fits(clone, version, used):
+    put_on_path(clone, f"echo uv {version}")
+    assert (uv.find() == clone / "bin/uv") == used
 
 
-def test_network_failures_are_tried_again_and_others_not(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bootstrap.time, "sleep", lambda seconds: None)
-    outputs = ["Read timed out", "Connection reset", ""]
+def test_locking_ignores_the_mirror_but_not_the_proxy_or_the_authority(clone, monkeypatch):
+    put_on_path(
+        clone,
+        "echo uv 1.2.3; echo $UV_INDEX_URL $UV_FIND_LINKS $HTTPS_PROXY $SSL_CERT_FILE >seen",
+    )
+    monkeypatch.delenv("HTTPS_PROXY", raising=False)
+    for name, value in {"PIP_FIND_LINKS": str(clone), "PIP_PROXY": "proxy", "PIP_CERT": "ca.pem"}.items():
+        monkeypatch.setenv(name, value)
+    uv.lock()
+    assert (clone / "seen").read_text() == "proxy ca.pem\n"
 
-    def follow(command: list[str], what: str, total: int) -> tuple[int, str]:
-        output = outputs.pop(0)
-        return (1 if output else 0), output
 
-    monkeypatch.setattr(bootstrap, "follow", follow)
-    bootstrap.install(["pip"], "packages")
-    assert not outputs
-    for final in ("THESE PACKAGES DO NOT MATCH THE HASHES", "Connection: CERTIFICATE_VERIFY_FAILED"):
-        outputs[:] = [final, "never asked"]
-        with pytest.raises(bootstrap.SetupError):
-            bootstrap.install(["pip"], "packages")
-        assert outputs == ["never asked"]
+def test_packages_come_from_the_mirror_and_must_match_their_hash(mirror):
+    files = {
+        "one.py": "",
+        "one-1.dist-info/METADATA": "Metadata-Version: 2.1\nName: one\nVersion: 1\n",
+        "one-1.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n",
+        "one-1.dist-info/RECORD": "",
+    }
+    digest = publish(mirror, "one-1-py3-none-any.whl", files)
+    with pytest.raises(uv.SetupError):
+        uv.install(f"one==1 --hash=sha256:{'0' * 64}", "--target", mirror / "target")
+    uv.install(f"one==1 --hash={digest}", "--target", mirror / "target")
+    assert (mirror / "target/one.py").exists()
+
+
+def test_packages_are_installed_when_needed_and_only_the_full_set_removes_any(clone, monkeypatch):
+    put_on_path(clone, "echo uv 1.2.3")
+    (clone / "venv").mkdir()
+    (clone / "pyproject.toml").touch()
+
+    def installs(part, venv="venv"):
+        calls = []
+        monkeypatch.setattr(uv, "install", lambda _, *flags, python: calls.append(flags))
+        bootstrap.bootstrap(part, clone / venv)
+        return calls
+
+    assert [installs(part) for part in ("cli", "cli", "all", "cli")] == [[()], [], [("--exact",)], []]
+    (clone / "pyproject.toml").write_text("# changed")
+    put_on_path(clone, "echo uv 1.2.3; [ $1 != pip ]")
+    with pytest.raises(uv.SetupError):
+        installs("all")
+    put_on_path(clone, "echo uv 1.2.3")
+    assert installs("all"), "after a failure"
+    (clone / "venv").rename(clone / "moved")
+    assert installs("all", "moved")
+
+
+def test_make_names_an_unsuitable_python():
+    done = subprocess.run(["make", "bootstrap", "PYTHON=false"], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 2
+    assert "Python 3.11 or newer is needed, and false is not" in done.stderr

@@ -2,6 +2,7 @@
 names.
 """
 
+import dataclasses
 import hashlib
 import json
 import os
@@ -11,6 +12,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import sysconfig
 import tarfile
 import threading
 import time
@@ -329,27 +331,43 @@ def test_unknown_backend_names_the_known() -> None:
 
 
 @pytest.mark.parametrize("name", ["operator", "driver"])
-def test_image_locks_are_parts_of_the_project_lock(name: str) -> None:
-    """`make lock` writes all three; entries are compared with their hashes."""
-    project = _lock_entries(ROOT / "requirements.lock")
-    image = _lock_entries(TOOL / "images" / f"{name}.lock")
-    assert image
-    assert {entry: project.get(entry) for entry in image} == image
+def test_the_dockerfiles_of_released_build_commands_are_copies(name):
+    copy = TOOL / "images" / f"Dockerfile.{name}"
+    assert not copy.is_symlink()
+    assert copy.read_text() == (ROOT / name / "Dockerfile").read_text(), f"cp {name}/Dockerfile {copy}"
 
 
-def _lock_entries(path: Path) -> dict[str, list[str]]:
-    """Hashes by requirement. For which Python a package is needed depends on who else needs it."""
-    entries = path.read_text().replace("\\\n", "").splitlines()
-    return {entry.split()[0]: re.findall(r"--hash=\S+", entry) for entry in entries}
+def test_each_image_gets_only_its_own_packages():
+    def packages(application):
+        found = re.findall(r"^(\S+)==", archives._requirements(application, ROOT), re.MULTILINE)
+        return set(found) & {"cel-python", "kopf", "grpcio", "pytest", "hatchling", "uv"}
+
+    assert packages(archives.OPERATOR) == {"cel-python", "kopf"}
+    assert packages(archives.DRIVER) == {"cel-python", "grpcio"}
+
+
+def test_an_image_runs_from_bytecode_that_is_the_same_in_every_build(tmp_path):
+    (tmp_path / "operator").mkdir()
+    (tmp_path / "operator/entrypoint").touch()
+    (tmp_path / "operator/greeting.py").write_text("print('compiled')")
+    application = dataclasses.replace(archives.OPERATOR, sources=(("operator", "package"),))
+    first, second = (
+        archives._code_layer(application, tmp_path, sysconfig.get_python_version()) for _ in "12"
+    )
+    assert first == second
+    subprocess.run(["tar", "-x", "app"], input=first, cwd=tmp_path, check=True)
+    (tmp_path / "app/package/greeting.py").write_text("print('source')")
+    said = subprocess.check_output([sys.executable, "-c", "import app.package.greeting"], cwd=tmp_path)
+    assert said == b"compiled\n"
 
 
 @pytest.mark.parametrize("name", ["operator", "driver"])
 def test_dockerfiles_and_archives_have_the_same_parts(name: str) -> None:
     application = {"operator": archives.OPERATOR, "driver": archives.DRIVER}[name]
-    text = (TOOL / "images" / f"Dockerfile.{name}").read_text()
+    text = (ROOT / name / "Dockerfile").read_text()
     for source, target in application.sources:
         assert f"COPY {source} /app/{target}\n" in text
-    assert f"e2e/images/{application.lock}" in text
+    assert f"--extra={application.name}" in text
     assert f'ENTRYPOINT ["/usr/local/bin/{application.command}"]' in text
     assert (f"USER {application.user}" in text) == bool(application.user)
 

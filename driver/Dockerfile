@@ -1,0 +1,23 @@
+# The driver's image, for the NIC and the FPGA profile: docker build -f driver/Dockerfile
+# -t localhost/sharing-affinity/driver:0.1.0 .   Root, since it binds sockets in the kubelet's folders.
+# Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
+# e2e/images/Dockerfile.driver is a copy for older build commands: BuildKit does not follow a link to a Dockerfile.
+ARG BASE=python:3.13-slim-trixie
+
+FROM ${BASE} AS dependencies
+WORKDIR /src
+COPY pyproject.toml uv.lock ./
+COPY tools/uv.py tools/
+RUN python -c 'from tools import uv; uv.install(uv.export("--extra=driver"), "--target=/app", "--no-cache")' \
+ && rm -rf /app/bin /app/.lock
+
+FROM ${BASE}
+ENV PYTHONPATH=/app PYTHONDONTWRITEBYTECODE=1
+COPY --from=dependencies /app /app
+COPY operator/kubernetes_cel /app/kubernetes_cel
+COPY operator/sharing_affinity /app/sharing_affinity
+COPY driver/affinity_driver /app/affinity_driver
+COPY driver/entrypoint /usr/local/bin/affinity-driver
+# Containers cannot write bytecode, and the base image has none for the standard library.
+RUN python -m compileall -q -j0 -x '/(tests?|site-packages)/' --invalidation-mode=unchecked-hash /app /usr/local/lib/python3*
+ENTRYPOINT ["/usr/local/bin/affinity-driver"]

@@ -1,0 +1,24 @@
+# The operator's image: docker build -f operator/Dockerfile -t localhost/sharing-affinity/operator:0.1.0 .
+# Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
+# e2e/images/Dockerfile.operator is a copy for older build commands: BuildKit does not follow a link to a Dockerfile.
+ARG BASE=python:3.13-slim-trixie
+
+FROM ${BASE} AS dependencies
+WORKDIR /src
+COPY pyproject.toml uv.lock ./
+COPY tools/uv.py tools/
+RUN python -c 'from tools import uv; uv.install(uv.export("--extra=operator"), "--target=/app", "--no-cache")' \
+ && rm -rf /app/bin /app/.lock
+
+FROM ${BASE}
+ENV PYTHONPATH=/app PYTHONDONTWRITEBYTECODE=1
+COPY --from=dependencies /app /app
+COPY operator/kubernetes_cel /app/kubernetes_cel
+COPY operator/sharing_affinity /app/sharing_affinity
+COPY crds /app/sharing_affinity/_crds
+COPY manifests/policies /app/sharing_affinity/_policies
+COPY operator/entrypoint /usr/local/bin/sharing-affinity
+# Containers cannot write bytecode, and the base image has none for the standard library.
+RUN python -m compileall -q -j0 -x '/(tests?|site-packages)/' --invalidation-mode=unchecked-hash /app /usr/local/lib/python3*
+USER 65532:65532
+ENTRYPOINT ["/usr/local/bin/sharing-affinity"]
