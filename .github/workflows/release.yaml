@@ -1,5 +1,4 @@
 # A tag such as v0.1.0 publishes images and chart under this repository's name, and a release with the files.
-# Checked with actionlint; has not run on GitHub yet.
 name: release
 on:
   push:
@@ -17,7 +16,7 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates gh git make python3 python3-venv qemu-user
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates gh git make python3 qemu-user
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false

@@ -20,6 +20,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
+import yaml
 
 from e2e import versions
 from tools import uv
@@ -64,6 +65,14 @@ def test_lock_file_has_hashes_and_names_no_mirror():
     for package in packages:
         assert package["source"] == {"registry": "https://pypi.org/simple"}
         assert all("url" in wheel and wheel["hash"].startswith("sha256:") for wheel in package["wheels"])
+
+
+def test_the_hosted_matrix_has_the_oldest_python_and_that_of_the_images():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yaml").read_text())["jobs"]
+    dockerfiles = "".join((ROOT / name / "Dockerfile").read_text() for name in ("operator", "driver"))
+    (image,) = set(re.findall(r"BASE=python:(3\.\d+)", dockerfiles))
+    oldest = PROJECT["project"]["requires-python"].removeprefix(">=")
+    assert {oldest, image} <= set(jobs["python"]["strategy"]["matrix"]["python"])
 
 
 def test_layers_name_existing_modules() -> None:
