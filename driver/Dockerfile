@@ -19,5 +19,6 @@ COPY operator/sharing_affinity /app/sharing_affinity
 COPY driver/affinity_driver /app/affinity_driver
 COPY driver/entrypoint /usr/local/bin/affinity-driver
 # Containers cannot write bytecode, and the base image has none for the standard library.
-RUN python -m compileall -q -j0 -x '/(tests?|site-packages)/' --invalidation-mode=unchecked-hash /app /usr/local/lib/python3*
+RUN python -m compileall -q -j0 --invalidation-mode=unchecked-hash \
+    -x '/(tests?|site-packages)/|/kubernetes/(aio|client/api|client/models)/(?!__init__)' /app /usr/local/lib/python3*
 ENTRYPOINT ["/usr/local/bin/affinity-driver"]

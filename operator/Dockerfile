@@ -19,6 +19,7 @@ COPY crds /app/sharing_affinity/_crds
 COPY manifests/policies /app/sharing_affinity/_policies
 COPY operator/entrypoint /usr/local/bin/sharing-affinity
 # Containers cannot write bytecode, and the base image has none for the standard library.
-RUN python -m compileall -q -j0 -x '/(tests?|site-packages)/' --invalidation-mode=unchecked-hash /app /usr/local/lib/python3*
+RUN python -m compileall -q -j0 --invalidation-mode=unchecked-hash \
+    -x '/(tests?|site-packages)/|/kubernetes/(aio|client/api|client/models)/(?!__init__)' /app /usr/local/lib/python3*
 USER 65532:65532
 ENTRYPOINT ["/usr/local/bin/sharing-affinity"]

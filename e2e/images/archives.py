@@ -32,7 +32,7 @@ IMAGES = Path("e2e/images")
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
 KEPT = 4
 # Change this if the way of building changes the result.
-RECIPE = "3"
+RECIPE = "4"
 
 BASE_PACKAGES = ("python3", "libstdc++6", "coreutils")
 # Not followed: only maintainer scripts need them, and none is run.

@@ -12,6 +12,9 @@ from pathlib import Path
 from e2e.errors import ClusterError
 from e2e.oci import Layer
 
+#: Half of an image's bytecode would be these generated modules. The product imports three small ones.
+UNUSED = r"/kubernetes/(aio|client/api|client/models)/(?!__init__)"
+
 
 def compiler(version: str) -> str | None:
     """Find a Python of the image's version, such as "3.11". Its bytecode fits every architecture."""
@@ -32,7 +35,7 @@ def add(layer: Layer, version: str) -> None:
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_bytes(source.read())
         # Without time stamps and this folder's name, the same sources give the same layer.
-        flags = ["-q", "--invalidation-mode=unchecked-hash", "-s", folder, "-p", "/"]
+        flags = ["-q", "-x", UNUSED, "--invalidation-mode=unchecked-hash", "-s", folder, "-p", "/"]
         run = subprocess.run(
             [python, "-I", "-m", "compileall", *flags, folder], capture_output=True, text=True
         )
