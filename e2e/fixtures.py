@@ -9,6 +9,7 @@ tests' namespaces deleted. `CLUSTER=kind` takes the nodes from kind.
 import os
 import re
 import uuid
+import warnings
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import Any
@@ -22,11 +23,10 @@ from e2e.images import archives
 from e2e.options import Options
 
 CRDS = Path(__file__).parent.parent / "crds"
-LOGS = pytest.StashKey[list[Path]]()
 NODES = pytest.StashKey[Cluster]()
 
 
-def _sweep() -> None:
+def sweep() -> None:
     """Take down the clusters of ended sessions."""
     for folder in paths.clusters_dir().iterdir():
         owner = re.fullmatch(r"pytest-[a-z]+-(\d+)", folder.name)
@@ -46,7 +46,7 @@ def _session_cluster(request: pytest.FixtureRequest, options: Options, backend: 
 
 def _started(request: pytest.FixtureRequest, options: Options, backend: str = "local") -> Iterator[Cluster]:
     interrupts.end_in_order()
-    _sweep()
+    sweep()
     try:
         cluster = backends.up(backend, options)
     except ClusterError as error:  # each test that needs the cluster repeats it
@@ -57,15 +57,10 @@ def _started(request: pytest.FixtureRequest, options: Options, backend: str = "l
             cluster.load(archives.test_archive())
         yield cluster
     finally:
-        if request.session.testsfailed:
-            request.config.stash.setdefault(LOGS, []).append(cluster.save_logs())
+        logs = cluster.save_logs() if request.session.testsfailed else None
         cluster.down()
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    """Name the folders with the logs of the clusters on which tests have failed."""
-    for folder in config.stash.get(LOGS, []):
-        terminalreporter.write_line(f"logs, pods and events: {folder}")
+        if logs:  # a worker of pytest-xdist has no summary, but its warnings reach the terminal
+            warnings.warn(f"logs, pods and events: {logs}", stacklevel=1)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -9,13 +9,14 @@ it is interrupted.
 """
 
 import functools
+import os
 import random
 import shutil
 import signal
 import socket
 import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 
 from e2e import (
@@ -257,7 +258,7 @@ def up(options: Options) -> Cluster:
     with _alone(options.name):
         _down(folder)
         try:
-            _make_folder(folder)
+            folder.mkdir(mode=0o700)
             if options.nodes:
                 return _with_nodes(options, folder, binaries, tools)
             return _control_plane_only(options, folder, binaries)
@@ -391,26 +392,19 @@ def _down(folder: Path) -> None:
         namespaces.remove(folder, Tools(tuple(hostprograms.search_path())))
     if folder.exists():
         shutil.rmtree(folder)
-    with _folders():
-        paths.forget_clusters_dir()
-
-
-def _make_folder(folder: Path) -> None:
-    with _folders():
-        paths.clusters_dir()
-        folder.mkdir(mode=0o700)
-
-
-def _folders() -> AbstractContextManager[None]:
-    return exclusive(paths.cache_dir() / "locks" / ".folders", "another cluster's folder is being removed")
 
 
 def free_ports(count: int) -> list[int]:
-    """Free TCP ports on loopback, below the ephemeral range, so that they are free after a restart."""
+    """Free TCP ports on loopback, below the ephemeral range, so that they are free after a restart.
+
+    A port is bound only seconds later. So workers of pytest-xdist choose from ports that no other one has.
+    """
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    ports = range(20000 + worker, 32000, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
     chosen: list[int] = []
     sockets: list[socket.socket] = []
     try:
-        for port in random.sample(range(20000, 32000), 2000):
+        for port in random.sample(ports, len(ports)):
             candidate = socket.socket()
             sockets.append(candidate)
             try:

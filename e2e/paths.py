@@ -7,7 +7,6 @@ that containers execute. So clusters live in a short folder of the system's pers
 owned by one user and closed to others.
 """
 
-import contextlib
 import os
 import pwd
 import re
@@ -46,7 +45,10 @@ def cache_dir() -> Path:
 
 
 def clusters_dir() -> Path:
-    """The folder with one subfolder for each cluster of this user (`E2E_CLUSTERS` overrides it)."""
+    """The folder with one subfolder for each cluster of this user (`E2E_CLUSTERS` overrides it).
+
+    It stays when it is empty, because another process may be about to use it.
+    """
     override = os.environ.get("E2E_CLUSTERS", "")
     if override:
         return private_dir(Path(override).absolute())
@@ -71,12 +73,6 @@ def cluster_dir(name: str) -> Path:
 def logs_dir(name: str) -> Path:
     """Where the logs of a cluster are kept after a failure, in the clone."""
     return Path(__file__).parents[1] / ".cache" / "results" / name
-
-
-def forget_clusters_dir() -> None:
-    """Remove the clusters' folder if it is empty."""
-    with contextlib.suppress(OSError):  # clusters are in there
-        clusters_dir().rmdir()
 
 
 def private_dir(path: Path) -> Path:

@@ -1,4 +1,4 @@
-"""For all tests: the skip policy, the cluster fixtures, hypothesis profiles, and no proxy for loopback."""
+"""For all tests: skip policy, stages, cluster fixtures, hypothesis profiles, and no proxy for loopback."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ import hypothesis
 import pytest
 import structlog
 
-pytest_plugins = ["harness.policy", "e2e.fixtures"]
+pytest_plugins = ["harness.policy", "harness.stages", "e2e.fixtures"]
+
+# Tests start hundreds of Python processes. Without bytecode, each compiles its libraries for seconds.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 # Local clusters are never reached through a proxy, also when pytest is called without make.
 _direct = ["localhost", "127.0.0.1", "::1"]

@@ -18,7 +18,7 @@ from e2e.cluster import Cluster, wait_for
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
-NAMES = (f"host-a-{os.getpid()}", f"host-b-{os.getpid()}")
+NAMES = (f"pytest-a-{os.getpid()}", f"pytest-b-{os.getpid()}")
 
 
 @dataclass(frozen=True)
@@ -137,7 +137,8 @@ def test_interrupted_up_leaves_nothing(host: Host, component: str) -> None:
 
 def test_up_works_after_a_killed_up(host: Host) -> None:
     start = command("up", "--name", NAMES[0])
-    time.sleep(4)
+    folder = paths.cluster_dir(NAMES[0])
+    wait_for("the API server", lambda: "apiserver" in {p.component for p in processes.find(folder)})
     start.kill()
     start.wait()
     assert processes.find(paths.cluster_dir(NAMES[0]))

@@ -1,4 +1,4 @@
-"""A pytest plugin that checks skipped tests, and records the result of each test.
+"""A pytest plugin that checks skipped tests.
 
 Every skip is declared in `tests/skips.toml`, with a reason and a probe that checks whether this machine can
 run the tests. With `CI=true`, any other skip, any xfail and any empty collection is a failure.
@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import fnmatch
 import importlib
-import json
 import os
 import tomllib
 from collections.abc import Generator, Iterable
@@ -22,7 +21,12 @@ import pytest
 
 DECLARATIONS = Path(__file__).parents[1] / "skips.toml"
 FOLDERS = ("integration", "e2e", "faults", "differential", "long")
-FIXTURES = {"control_plane": "integration", "control_plane_1_36": "integration", "two_nodes": "e2e"}
+FIXTURES = {
+    "control_plane": "integration",
+    "control_plane_1_36": "integration",
+    "own_control_plane": "integration",
+    "two_nodes": "e2e",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +81,6 @@ class Policy:
 
     skips: list[Skip]
     strict: bool
-    results: Path | None = None
     answers: dict[str, str | None] = field(default_factory=dict)
 
     def missing(self, skip: Skip) -> str | None:
@@ -135,33 +138,6 @@ class Policy:
             return f"undeclared skip (tests/skips.toml): {reason_of(report)}"
         return None
 
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """One line per test into the results file: what `make test` counts and the test map looks up."""
-        if self.results is None:
-            return
-        if report.when == "call" or report.outcome != "passed":
-            line = {
-                "id": report.nodeid,
-                "outcome": report.outcome,
-                "when": report.when,
-                "seconds": round(report.duration, 2),
-                "reason": reason_of(report) if report.skipped else "",
-            }
-            with self.results.open("a") as file:
-                file.write(json.dumps(line) + "\n")
-
-    def pytest_sessionfinish(self) -> None:
-        """Mark the end of the run. Without it the file is incomplete."""
-        if self.results is not None:
-            with self.results.open("a") as file:
-                file.write('{"end": true}\n')
-
-    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        if self.results is not None and report.failed:
-            line = {"id": report.nodeid, "outcome": "failed", "when": "collect", "seconds": 0, "reason": ""}
-            with self.results.open("a") as file:
-                file.write(json.dumps(line) + "\n")
-
 
 def reason_of(report: pytest.TestReport) -> str:
     if isinstance(report.longrepr, tuple):
@@ -180,11 +156,5 @@ def mark(item: pytest.Item) -> None:
             item.add_marker(name)
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--results", metavar="FILE", default=None, help="append one JSON line per test to FILE")
-
-
 def pytest_configure(config: pytest.Config) -> None:
-    results = config.getoption("--results")
-    policy = Policy(declared(), strict(), Path(results) if results else None)
-    config.pluginmanager.register(policy, "sharing-affinity-policy")
+    config.pluginmanager.register(Policy(declared(), strict()), "sharing-affinity-policy")

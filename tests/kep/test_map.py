@@ -1,7 +1,7 @@
 """Every item of the KEP's test plan has an owner, and in finished areas existing tests.
 
-`make test` checks at its end that these tests pass (`tools/run_tests.py`), because they run in several pytest
-processes.
+`make test-all` checks at its end that these tests pass (`tools/results.py`), because they run in several
+pytest processes.
 """
 
 from __future__ import annotations

@@ -86,6 +86,7 @@ def test_fixture_marks_and_probe_skips(tmp_path: Path, monkeypatch: pytest.Monke
     assert skip.missing() == "True"
 
 
+@pytest.mark.integration  # the probes fetch Go and the programs of nodes
 def test_declarations_are_complete() -> None:
     skips = policy.declared()
     assert len({skip.name for skip in skips}) == len(skips)

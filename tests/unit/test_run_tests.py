@@ -8,11 +8,14 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from harness import stages
 
-from tools import run_tests
-from tools.run_tests import Outcome, Stage
+from e2e import local
+from tools import results, run_tests
+from tools.results import Result
 
 TESTS = Path(__file__).parents[1]
 
@@ -22,17 +25,24 @@ def tree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A small repository: the skip policy, no clusters."""
     (tmp_path / "tests").mkdir()
     (tmp_path / "pytest.ini").write_text(
-        "[pytest]\naddopts = -p harness.policy\nmarkers =\n    unit: x\n    e2e: x\n"
+        "[pytest]\naddopts = -p harness.policy -p harness.stages -p xdist -p timeout\n"
+        "filterwarnings = ignore::pytest.PytestUnknownMarkWarning\n"
     )
     monkeypatch.setenv("PYTHONPATH", str(TESTS))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("PYTEST_XDIST_AUTO_NUM_WORKERS", "2")
     monkeypatch.setenv("CI", "true")
     monkeypatch.setattr(run_tests, "ROOT", tmp_path)
     monkeypatch.setattr(run_tests, "RESULTS", tmp_path / "results")
     return tmp_path
 
 
-def stage(name: str = "unit", budget: float = 1) -> Stage:
-    return Stage(name, "not e2e", budget, cluster=False)
+def run(*arguments):
+    return results.read([run_tests.run(["unit"], arguments)])
+
+
+def failed(tests):
+    return [name for name, test in tests.items() if test.outcome == "failed"]
 
 
 def write(tree: Path, text: str) -> None:
@@ -48,45 +58,46 @@ def test_a_stage_counts_what_pytest_did(tree: Path) -> None:
         "@pytest.fixture\ndef broken():\n    yield\n    assert False\n"
         "def test_d(broken): pass\n",
     )
-    outcome = run_tests.run(stage(), [])
-    assert (outcome.passed, outcome.failed, outcome.skipped) == (1, 2, 1)
-    assert outcome.tests["tests/test_it.py::test_d"] == "failed"  # its teardown did
-    assert dict(outcome.skips) == {"[nodes] needs nodes": 1}
+    tests = run()
+    assert [test.outcome for test in tests.values()] == ["passed", "failed", "skipped", "failed"]
+    assert tests["tests/test_it.py::test_c"] == Result("unit", "skipped", "[nodes] needs nodes")
+
+
+def test_workers_refuse_an_undeclared_skip(tree):
+    write(tree, "def test_a(): pytest.skip('no time')\n")
+    assert failed(run()) == ["tests/test_it.py::test_a"]
 
 
 @pytest.mark.parametrize(
     ("text", "note"),
     [
-        ("import there_is_no_such_module\n", ""),
+        ("import there_is_no_such_module\n", "exit code 2"),
         ("def test_a():\n    import os\n    os._exit(0)\n", "exit code 0 in the middle"),
-        ("def test_a():\n    import os\n    os._exit(7)\n", "exit code 7"),
+        ("def test_a():\n    import os\n    os._exit(7)\n", "exit code 7 in the middle"),
     ],
     ids=["does not import", "ends with 0", "crashes"],
 )
 def test_a_stage_that_ends_early_fails(tree: Path, text: str, note: str) -> None:
     write(tree, text)
-    outcome = run_tests.run(stage(), [])
-    assert outcome.failed == 1
-    assert note in outcome.note
+    (tree / "tests" / "test_good.py").write_text("def test_a(): pass\n")
+    assert len(failed(run())) == 1
+    assert failed(run("-n0")) == [f"unit: {note}"]
 
 
 def test_an_empty_stage_fails(tree: Path) -> None:
     write(tree, "")
-    assert run_tests.run(stage(), []).failed == 1
-    assert run_tests.run(stage(), ["-k", "nothing"]).failed == 0  # the user asked for it
+    assert failed(run()) == ["unit: no tests"]
+    assert run("-k", "nothing") == {}  # the user asked for it
 
 
-def test_a_stage_far_over_its_budget_is_stopped_and_cleans_up(tree: Path) -> None:
+def test_a_test_that_hangs_is_stopped_and_cleans_up(tree, monkeypatch):
     write(
         tree,
         "@pytest.fixture\ndef cluster():\n    yield\n    open('cleaned', 'w').close()\n"
         "def test_a(cluster): time.sleep(60)\n",
     )
-    # Enough seconds for pytest to start on a busy machine. A process that is stopped earlier has nothing to
-    # clean up.
-    outcome = run_tests.run(stage(budget=15 / 60 / run_tests.PATIENCE), [])
-    assert outcome.failed >= 1
-    assert "over its budget" in outcome.note
+    monkeypatch.setattr(run_tests, "TEST_TIMEOUT", 1)
+    assert failed(run("-o", "timeout_func_only=true")) == ["tests/test_it.py::test_a"]
     assert (tree / "cleaned").exists()
 
 
@@ -113,22 +124,23 @@ def test_termination_reaches_pytest(tree: Path) -> None:
 
 
 def test_one_failure_is_enough(capsys: pytest.CaptureFixture[str]) -> None:
-    good, bad = Outcome("a", 8, passed=3, skipped=1), Outcome("b", 8, passed=1, failed=1)
-    assert run_tests.report([good], [], whole=False) == 0
-    assert run_tests.report([good, bad], ["c: no disk"], whole=False) == 1
+    good = {"a": Result("unit", "passed"), "b": Result("unit", "skipped", "no disk")}
+    assert results.report(good, ["unit"], None) == 0
+    assert results.report({**good, "c": Result("lint", "failed")}, ["unit"], None) == 1
     printed = capsys.readouterr().out.splitlines()
-    assert "  c: no disk" in printed
-    assert printed[-1] == "4 passed, 1 failed, 1 skipped"
+    assert "  unit: 1 x no disk" in printed
+    assert "  integration: needs a compiled Kubernetes; make test-all" in printed
+    assert printed[-1] == "1 passed, 1 failed, 1 skipped"
 
 
 def test_without_tests_ci_fails(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CI", "true")
-    assert run_tests.report([Outcome("a", 8)], [], whole=False) == 1
+    assert results.report({}, ["unit"], None) == 1
     monkeypatch.setenv("CI", "")
-    assert run_tests.report([Outcome("a", 8)], [], whole=False) == 0
+    assert results.report({}, ["unit"], None) == 0
 
 
-def test_test_plan_is_compared_with_the_results(tree: Path) -> None:
+def test_test_plan_is_compared_with_the_results(tree, monkeypatch, capsys):
     (tree / "tests" / "kep").mkdir()
     (tree / "tests" / "kep" / "items.toml").write_text(
         'finished = ["api"]\n'
@@ -138,15 +150,21 @@ def test_test_plan_is_compared_with_the_results(tree: Path) -> None:
         '[[item]]\nid = "i-partly"\narea = "api"\ntests = ["t.py::d"]\n'
         '[[item]]\nid = "i-later"\narea = "engine"\ntests = ["t.py::e"]\n'
     )
-    outcome = Outcome("unit", 8)
-    outcome.tests = {
+    outcomes = {
         "t.py::a[1]": "passed",
         "t.py::a[2]": "passed",
         "t.py::b": "skipped",
         "t.py::d[1]": "passed",
         "t.py::d[2]": "failed",
     }
-    assert run_tests.test_map([outcome]) == [
+    for number, (name, outcome) in enumerate(outcomes.items()):
+        results.add(run_tests.fresh(f"session-{number}"), "unit", name, outcome)
+    monkeypatch.setattr(sys, "argv", ["run_tests", "--summary"])
+    monkeypatch.setattr(run_tests.interrupts, "end_in_order", lambda: None)
+    assert run_tests.main() == 1
+    printed = capsys.readouterr().out.splitlines()
+    assert printed[-1] == "3 passed, 4 failed, 1 skipped"
+    assert [line.removeprefix("test plan: ") for line in printed if line.startswith("test plan")] == [
         "i-skipped: t.py::b skipped",
         "i-absent: t.py::c not run",
         "i-partly: t.py::d failed/passed",
@@ -156,10 +174,61 @@ def test_test_plan_is_compared_with_the_results(tree: Path) -> None:
 def test_stages_are_disjoint_and_picked_by_name() -> None:
     assert run_tests.pick("") == list(run_tests.STAGES)
     assert run_tests.pick("none") == []
-    assert [s.name for s in run_tests.pick("e2e, unit")] == ["e2e", "unit"]
+    assert run_tests.pick("e2e, unit") == ["e2e", "unit"]
     with pytest.raises(SystemExit, match="no such stage: x"):
         run_tests.pick("x")
-    for markers in ([], ["integration"], ["e2e"], ["integration", "e2e"], ["faults", "e2e"], ["e2e", "long"]):
-        names = {name: name in markers for name in ("integration", "e2e", "faults", "differential", "long")}
-        hits = [s.name for s in (*run_tests.STAGES, run_tests.LONG) if eval(s.markers, {}, dict(names))]  # noqa: S307
-        assert len(hits) == 1, (markers, hits)
+    for markers, stage in {
+        "": "unit",
+        "integration": "integration",
+        "integration differential": "differential",
+        "integration e2e": "e2e",
+        "faults e2e": "faults",
+        "e2e long": "long",
+    }.items():
+        assert stages.stage_of(item("a.py::test", markers)) == stage
+
+
+def item(nodeid, markers, *fixtures, **parameters):
+    return SimpleNamespace(
+        nodeid=nodeid,
+        path=nodeid.partition("::")[0],
+        fixturenames=fixtures,
+        callspec=SimpleNamespace(params=parameters),
+        get_closest_marker=lambda name: name in markers.split(),
+    )
+
+
+def test_tests_that_share_a_cluster_stay_together_and_start_first():
+    items = [
+        item("a::own", "integration", "own_control_plane"),
+        item("b::own", "integration", "own_control_plane"),
+        item("b::shared", "integration", "control_plane"),
+        item("c::faults", "integration faults", "control_plane"),
+        item("d::named", "integration", cluster="control_plane_1_36"),
+        item("e::host", "e2e"),
+        item("f::nodes", "e2e faults", "two_nodes"),
+    ]
+    assert [[one.nodeid for one in group] for group in stages.groups(items).values()] == [
+        ["e::host", "f::nodes"],
+        ["b::own", "b::shared", "d::named"],
+        ["c::faults"],
+        ["a::own"],
+    ]
+
+
+def test_one_worker_runs_a_whole_group(tree):
+    write(
+        tree,
+        "@pytest.mark.parametrize('number', range(20))\n"
+        "def test_a(number, worker_id): open(worker_id, 'w').close()\n",
+    )
+    assert (len(run()), len(list(tree.glob("gw*")))) == (20, 1)
+
+
+def test_workers_never_choose_the_same_port(monkeypatch):
+    monkeypatch.setenv("PYTEST_XDIST_WORKER_COUNT", "3")
+    chosen = []
+    for worker in ("gw0", "gw1", "gw2"):
+        monkeypatch.setenv("PYTEST_XDIST_WORKER", worker)
+        chosen.append({port % 3 for port in local.free_ports(4)})
+    assert chosen == [{2}, {0}, {1}]

@@ -1,0 +1,41 @@
+"""`python -m harness.programs STAGE...` builds the programs and images that these stages need.
+
+A test would build them itself. But the build would count against its timeout, and starve the tests beside it.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+from e2e import backends, build, helm, versions
+from e2e.errors import FAILURES
+from e2e.images import archives
+from harness import oracle, probes
+
+
+def prepare(stages: set[str]) -> None:
+    if "differential" in stages and probes.no_go() is None:
+        build.ensure(oracle.PROGRAM)
+    if probes.no_control_plane() is not None:
+        return
+    nodes = "e2e" in stages and probes.no_nodes() is None
+    local_nodes = nodes and backends.of_tests() == "local"  # the nodes of kind come as an image
+    if local_nodes or stages & {"integration", "faults", "long"}:
+        release = "all" if "integration" in stages else versions.DEFAULT_MINOR
+        subprocess.run([sys.executable, "-m", "e2e", "build", f"--kubernetes={release}"], check=True)
+    if local_nodes or "integration" in stages:
+        helm.program()
+    if "faults" in stages:
+        build.ensure(versions.ETCD_TOOLS)
+    if nodes:
+        archives.test_archive()
+        for application in (archives.OPERATOR, archives.DRIVER):
+            archives.application_archive(application)
+
+
+if __name__ == "__main__":
+    try:
+        prepare(set(sys.argv[1:]))
+    except (*FAILURES, subprocess.CalledProcessError) as error:
+        sys.exit(str(error))
