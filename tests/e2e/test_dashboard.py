@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 import yaml
 from harness import monitoring
+from harness.operator import STEADY_LEASE
 from harness.pods import Pods
 
 from e2e import build, versions
@@ -101,7 +102,7 @@ def product(two_nodes: Cluster) -> Iterator[AsPods]:
     made = AsPods(two_nodes, two_nodes.node("node-a"))
     try:
         made.driver("--fence-settle=1")
-        made.operators("--fence-settle=1")
+        made.operators(*STEADY_LEASE, "--fence-settle=1")
         two_nodes.kubectl("apply", "-f", str(MANIFESTS / "monitoring/service.yaml"))
         yield made
     finally:

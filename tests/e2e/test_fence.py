@@ -7,6 +7,7 @@ import json
 
 import pytest
 from harness.health import doctor, explain
+from harness.operator import STEADY_LEASE
 from harness.pods import Pods
 
 from e2e.cluster import wait_for
@@ -25,7 +26,7 @@ def installed(two_nodes, namespace):
         # Slices of an earlier test's driver remain for a while.
         two_nodes.kubectl("delete", "resourceslices,sharingaffinityslices", "--all")
         made.driver("--no-affinity", "--devices=1")
-        made.operators("--fence-settle=1", "--cool-down=2")
+        made.operators(*STEADY_LEASE, "--fence-settle=1", "--cool-down=2")
         yield made
     finally:
         two_nodes.kubectl("delete", "pods", "--all", "--namespace", namespace)

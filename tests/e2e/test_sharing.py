@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from harness.operator import STEADY_LEASE
 from harness.webhook import slice_of
 
 from e2e import demo, images, product
@@ -95,7 +96,7 @@ class Scene:
 def installed(two_nodes: Cluster) -> Iterator[AsPods]:
     made = AsPods(two_nodes, two_nodes.nodes()[0])
     try:
-        made.operators(SETTLE)
+        made.operators(*STEADY_LEASE, SETTLE)
         yield made
     finally:
         made.stop()

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from harness.operator import STEADY_LEASE
 
 from e2e import demo
 from e2e.cluster import Cluster, wait_for
@@ -34,7 +35,7 @@ class Careless(NicProfile):
 def installed(two_nodes: Cluster) -> Iterator[Cluster]:
     made = AsPods(two_nodes, two_nodes.nodes()[0])
     try:
-        made.operators("--fence-settle=1")
+        made.operators(*STEADY_LEASE, "--fence-settle=1")
         yield two_nodes
     finally:
         made.stop()

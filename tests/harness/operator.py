@@ -36,8 +36,10 @@ SUBNET = {
     "name": "subnet",
     "expression": 'object.kind == "NICConfig" && has(object.subnet) ? object.subnet : ""',
 }
-#: Times that make a takeover quick; the defaults are meant for real networks.
-QUICK_LEASE = ("--lease-duration", "2", "--renew-deadline", "1.3", "--retry-period", "0.25")
+#: The shipped lease, which a busy machine does not lose. A released lease is noticed at once.
+STEADY_LEASE = ("--lease-duration", "15", "--renew-deadline", "10", "--retry-period", "0.25")
+#: For a leader whose lease has to expire.
+QUICK_LEASE = ("--lease-duration", "4", "--renew-deadline", "3", "--retry-period", "0.25")
 
 Json = dict[str, Any]
 
@@ -150,7 +152,7 @@ class Process(Program):
 @contextmanager
 def running(kubeconfig: Path, *flags: str, wait: bool = True, **options: Any) -> Iterator[Process]:
     """An operator that allocates; stopped at the end, its log printed for the case that the test fails."""
-    process = Process(kubeconfig, *QUICK_LEASE, *flags, **options)
+    process = Process(kubeconfig, *STEADY_LEASE, *flags, **options)
     try:
         if wait:
             eventually("the operator to allocate", process.allocating, process=process)

@@ -9,7 +9,7 @@ import pytest
 from harness import webhook
 from harness.adopted import DRIVERS, conditions, contend
 from harness.health import doctor, explain
-from harness.operator import MERGE, RBAC, SYSTEM, Site, command, eventually, install, running
+from harness.operator import MERGE, QUICK_LEASE, RBAC, SYSTEM, Site, command, eventually, install, running
 from harness.shell import shell
 
 from e2e.errors import ApiError
@@ -25,7 +25,7 @@ def test_doctor_follows_the_installation(own_control_plane):
     found = doctor(admin)
     assert (set(found["wrong"]), set(found["unknown"])) == ({"leader", "policies"}, {"webhook"})
 
-    with running(install(cluster), *FLAGS) as operator:
+    with running(install(cluster), *FLAGS, *QUICK_LEASE) as operator:
         contend(site)
         with webhook.serving(cluster, webhook.install(cluster)):
             found = doctor(site.caller("admin", role="sharing-affinity-admin"))
@@ -39,7 +39,7 @@ def test_doctor_follows_the_installation(own_control_plane):
         only_warn = {"spec": {"validationActions": ["Warn"]}}
         cluster.request("PATCH", f"{BINDINGS}/sharing-affinity-keep-rules", only_warn, content_type=MERGE)
         operator.kill()
-    wrong = doctor(admin)["wrong"]
+    wrong = eventually("the lease to expire", lambda: "leader" in (now := doctor(admin)["wrong"]) and now)
     assert set(wrong) == {"leader", "policies", "webhook", "object", "slices"}
     assert "sharing-affinity-keep-rules" in wrong["policies"]
     assert "does not compile" in wrong["object"]
@@ -65,7 +65,7 @@ def test_explain_has_the_leaders_settings_and_notices_its_end(kubeconfig, site):
     def said(*flags):
         return explain(viewer, site.namespace, "pod", *flags)
 
-    with running(kubeconfig, "--scheduler-names=other", "--fence-settle=1h") as operator:
+    with running(kubeconfig, "--scheduler-names=other", "--fence-settle=1h", *QUICK_LEASE) as operator:
         assert said() == (1, "FailedAffinityAllocation", {"TAINTED_LATELY"})
         assert said("--scheduler-names=default-scheduler") == (1, "NotOurs", {"OTHER_SCHEDULER"})
         operator.kill()

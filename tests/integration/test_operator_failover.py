@@ -14,7 +14,18 @@ from typing import Any
 
 import pytest
 from harness.faults import FaultProxy, Rule
-from harness.operator import MERGE, RECORD, SUBNET, SYSTEM, Site, account, command, eventually, running
+from harness.operator import (
+    MERGE,
+    QUICK_LEASE,
+    RECORD,
+    SUBNET,
+    SYSTEM,
+    Site,
+    account,
+    command,
+    eventually,
+    running,
+)
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
@@ -33,7 +44,7 @@ def proxy(control_plane: Cluster) -> Iterator[FaultProxy]:
 
 def test_a_restart_has_the_same_locks_before_its_first_decision(kubeconfig: Path, site: Site) -> None:
     node = site.node("n1")
-    with running(kubeconfig, *FAST) as first:
+    with running(kubeconfig, *FAST, *QUICK_LEASE) as first:
         site.publish(node)
         for name, subnet in (("a1", "a"), ("a2", "a"), ("b1", "b")):
             site.run(name, subnet)
@@ -63,7 +74,7 @@ def test_a_restart_has_the_same_locks_before_its_first_decision(kubeconfig: Path
 def test_a_standby_takes_over_when_the_leader_is_killed(kubeconfig: Path, site: Site) -> None:
     node = site.node("n1")
     site.publish(node)
-    with running(kubeconfig, *FAST) as first, running(kubeconfig, *FAST, wait=False) as second:
+    with running(kubeconfig, *FAST, *QUICK_LEASE) as first, running(kubeconfig, *FAST, wait=False) as second:
         eventually("the standby to be ready", lambda: second.get("/readyz")[0] == 200)
         site.run("a1", "a")
         site.until_bound("a1")
@@ -79,7 +90,7 @@ def test_a_standby_takes_over_when_the_leader_is_killed(kubeconfig: Path, site: 
 
     assert site.allocation("a2") == site.allocation("a1") == (node, "eth1")
     assert site.allocation("b1") == (node, "eth2")
-    assert took < 2 + 5, f"takeover took {took:.1f} s"
+    assert took < 15, f"takeover took {took:.1f} s, longer than with the default lease"
 
 
 def test_a_graceful_stop_hands_over_at_once(kubeconfig: Path, control_plane: Cluster, site: Site) -> None:
@@ -115,11 +126,14 @@ def test_a_leader_killed_in_the_middle_of_a_write(
     node = site.node("n1")
     site.publish(node, ["eth1"], slots=1)
     through = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
-    with running(through, *FAST) as first:
+    with running(through, *FAST, *QUICK_LEASE) as first:
         proxy.add(rule)
         site.run("a", "a")
         eventually("the write", lambda: rule.hits == 1)
-        time.sleep(0.2)
+        if rule.delay_answer:
+            eventually("the record", lambda: site.get_claim("a")["metadata"]["annotations"][RECORD])
+        if lands:
+            eventually("the allocation", lambda: site.allocation("a"))
         first.kill()
     site.run("b", "b")
     with running(kubeconfig, *FAST):
@@ -127,17 +141,19 @@ def test_a_leader_killed_in_the_middle_of_a_write(
         eventually("the other's reason", lambda: site.events("b", "FailedAffinityAllocation"))
         if rule.held is not None:
             rule.held.set()
+            eventually("the late write", lambda: status_writes(proxy))
         time.sleep(0.5)
 
         assert site.allocation("a") == (node, "eth1")
         assert site.allocation("b") is None
         if rule.held is not None:
-            late = [
-                what for _, method, path, what in proxy.log if method == "PUT" and "/resourceclaims/" in path
-            ]
-            assert late == ["409"], "the dead leader's write landed"
+            assert status_writes(proxy) == ["409"], "the dead leader's write landed"
         site.delete_pod("a")
         site.until_bound("b")
+
+
+def status_writes(proxy: FaultProxy) -> list[str]:
+    return [what for _, method, path, what in proxy.log if method == "PUT" and "/resourceclaims/" in path]
 
 
 def test_a_disconnected_leader_stops_and_another_takes_over(
@@ -146,7 +162,7 @@ def test_a_disconnected_leader_stops_and_another_takes_over(
     node = site.node("n1")
     site.publish(node, ["eth1"])
     through = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
-    with running(through, *FAST) as first, running(kubeconfig, *FAST, wait=False) as second:
+    with running(through, *FAST, *QUICK_LEASE) as first, running(kubeconfig, *FAST, wait=False) as second:
         site.run("a", "a")
         site.until_bound("a")
         eventually("the standby to be ready", lambda: second.get("/readyz")[0] == 200)
@@ -364,7 +380,7 @@ def test_a_failing_webhook_for_one_namespace_does_not_block_others(
     site.publish(node, ["eth1"])
     other = site.node("n2")
     hanging = proxy.add(Rule("PUT", f"/namespaces/{site.namespace}/resourceclaims/.*/status", hang=60))
-    with running(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"), *FAST) as leader:
+    with running(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"), *FAST, *QUICK_LEASE) as leader:
         site.run("lost", "a")
         eventually("the write", lambda: hanging.hits)
         leader.kill()
@@ -433,7 +449,7 @@ def test_a_hostile_extractor_does_not_block_other_pods(kubeconfig: Path, site: S
     expression = f'object.list.all(a, [{inner}].all(x, x > 0)) ? object.name : ""'
     site.publish(node, ["eth1"], extractors=[{"name": "subnet", "expression": expression}])
     site.publish(other, ["eth1"])
-    with running(kubeconfig, *FAST) as operator:
+    with running(kubeconfig, *FAST, *QUICK_LEASE) as operator:
         lease = site.cluster.request("GET", LEASE)["spec"]["leaseTransitions"]
         eventually("the condition", lambda: site.condition(node).get("Joined", ("", ""))[0] == "True")
         for number in range(2):

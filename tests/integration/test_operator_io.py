@@ -222,10 +222,11 @@ async def test_a_change_between_the_two_writes_is_a_conflict_and_leaves_nothing(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     wanted, writer = order(claims.create("c")), make_writer(client)
-    proxy.add(Rule("PUT", "/status", delay=0.5, times=1))
+    second = proxy.add(Rule("PUT", "/status", held=threading.Event(), times=1))
     writing = asyncio.create_task(writer.write(wanted))
-    await asyncio.sleep(0.25)
+    await until("the second write", lambda: second.hits)
     await asyncio.to_thread(claims.touch, "c")
+    second.held.set()
 
     # The conflict may be the answer to an echo of a write that was applied.
     assert (await writing).outcome is Outcome.UNKNOWN
@@ -305,11 +306,12 @@ async def test_a_write_that_succeeds_after_its_timeout_is_found(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     """The hard case: the PUT times out here and reaches the server later. It must fail there."""
-    proxy.add(Rule("PUT", "/status", delay=5.0, times=1))
+    late = proxy.add(Rule("PUT", "/status", held=threading.Event(), times=1))
     wanted, writer = order(claims.create("c")), make_writer(client, timeout=2.0)
 
     assert (await writer.write(wanted)).outcome is Outcome.UNKNOWN
     assert await writer.refute(claims.namespace, "c", wanted.uid) is True
+    late.held.set()
     await until("the late PUT", lambda: any(method == "PUT" for _, method, _, _ in proxy.log))
     assert next(what for _, method, _, what in proxy.log if method == "PUT") == "409"
     assert "allocation" not in claims.get("c").get("status", {})
@@ -821,7 +823,7 @@ def test_a_released_lease_is_taken_at_once(candidates: Any) -> None:
     first.start()
     wait("the first", lambda: first.leading)
     second.start()
-    time.sleep(0.5)
+    wait("the second to see the first", lambda: second.holder == "a")
     first.stop(release=True)
 
     assert not first.leading
@@ -834,7 +836,7 @@ def test_a_leader_cut_off_stops_before_another_starts(candidates: Any) -> None:
     first.start()
     wait("the first", lambda: first.leading)
     second.start()
-    time.sleep(0.5)
+    wait("the second to see the first", lambda: second.holder == "a")
     proxy.add(Rule(hang=30))
     both, stopped, started = 0, 0.0, 0.0
     begun = time.monotonic()
@@ -852,7 +854,7 @@ def test_a_leader_cut_off_stops_before_another_starts(candidates: Any) -> None:
     assert started - begun < QUICK.duration + 5
     # Back on the network, the first follows.
     proxy.clear()
-    time.sleep(1.0)
+    wait("the first to see the second", lambda: first.holder == "b")
     assert not first.leading
 
 
@@ -863,7 +865,7 @@ def test_deleting_the_lease_never_gives_two_leaders(
     first.start()
     wait("the first", lambda: first.leading)
     second.start()
-    time.sleep(0.6)
+    wait("the second to see the first", lambda: second.holder == "a")
     proxy.add(Rule(hang=30))
     control_plane.request("DELETE", f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/l")
     both = 0

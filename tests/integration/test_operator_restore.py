@@ -6,19 +6,19 @@ https://github.com/kubernetes/kubernetes/issues/107457 describes how clients mis
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 
 import pytest
 from harness.backups import BUMPED, Etcd
-from harness.operator import Process, Site, eventually, install, running
+from harness.operator import QUICK_LEASE, Process, Site, eventually, install, running
 
 from e2e import local
 from e2e.cluster import Cluster
+from e2e.product import LEASE
 
 pytestmark = [pytest.mark.integration, pytest.mark.faults]
 
-FAST = ("--fence-settle", "0", "--cool-down", "1", "--exclusion", "1")
+FAST = (*QUICK_LEASE, "--fence-settle", "0", "--cool-down", "1", "--exclusion", "1")
 NAMESPACE = "t-restored"
 
 
@@ -85,6 +85,12 @@ def test_leader_and_standby_notice_a_restore_behind_a_running_api_server(
     with running(kubeconfig, *FAST) as leader, running(kubeconfig, *FAST, wait=False) as standby:
         eventually("the standby", lambda: standby.get("/readyz")[0] == 200, process=standby)
         etcd.save(tmp_path / "backup.db")
-        time.sleep(1.0)  # The leader renews its Lease every 0.25 s.
+        renewals = set()
+
+        def renewed_often() -> bool:
+            renewals.add(own_control_plane.request("GET", LEASE)["spec"]["renewTime"])
+            return len(renewals) > 8
+
+        eventually("renewals after the backup", renewed_often)
         etcd.restore(tmp_path / "backup.db")
         ended(leader, standby)

@@ -117,7 +117,7 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
             await becomes({"nic", "all"})
 
             leading = False
-            await asyncio.sleep(0.2)
+            await asyncio.sleep(2)  # a round that has begun ends
             reads = sent("GET")
             control_plane.request("DELETE", CONFIG_MAP)
             await asyncio.sleep(0.5)

@@ -28,7 +28,7 @@ class Devices:
 
     def look(self) -> dict[str, str]:
         while self.hang.is_set():
-            self.hang.wait(0.01)
+            time.sleep(0.01)
         return dict(self.faults)
 
     def changed(self) -> None:
