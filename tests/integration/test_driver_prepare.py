@@ -104,7 +104,7 @@ class TestIdentity:
         assert nic.prepare(old) == ""
         nic.cluster.request("DELETE", path)
         new = nic.configured(nic_config("B"), name="nic", device="eth2")
-        assert "was replaced" in nic.prepare(old) or nic.prepare(old) == ""
+        assert "was replaced" in nic.prepare(old)
         assert nic.prepare(new) == ""
         assert nic.kubelet.unprepare(old) == {old["metadata"]["uid"]: ""}
         assert environment(nic, new)["NIC_SUBNET"] == "B"

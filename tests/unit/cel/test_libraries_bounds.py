@@ -6,17 +6,18 @@ run out of memory on some of them; ours is an error then.
 
 from __future__ import annotations
 
-import resource
+import re
 import time
+from pathlib import Path
 
 import pytest
 
-from kubernetes_cel import CostLimitExceeded, Environment, EvaluationError
+from kubernetes_cel import CostLimitExceeded, Environment
 
 BIG = 2_000_000
-SECONDS = 9.0  # on a busy machine; a third of it on a quiet one
+SECONDS = 9.0  # of CPU
 #: Growth of the process that one expression may cause, in KiB.
-MEMORY_KIB = 900_000
+MEMORY_KIB = 400_000
 
 
 @pytest.fixture(scope="module")
@@ -40,53 +41,58 @@ def value() -> dict[str, object]:
     }
 
 
-ENDS = [
-    'object.a.replace("a", object.a).size()',
-    'object.a.replace("", object.a).size()',
-    "object.words.map(w, object.a).join(object.a).size()",
-    '"%s%s%s%s".format([object.words, object.words, object.a, object.a]).size()',
-    'lists.range(4000).map(i, "%s".format([object.a])).size()',
-    'lists.range(3000).map(i, object.words[0].replace("a", object.words[0])).size()',
-    "lists.range(9223372036854775807).size()",
-    "lists.range(100000000).size()",
-    "lists.range(900000).reverse().size()",
-    "(object.list + object.list).sort().size()",
-    "object.list.distinct().size()",
-    "object.list.map(x, object.list).flatten().size()",
-    'object.a.lastIndexOf("aaab")',
-    'object.a.lastIndexOf(object.a + "b")',
-    'object.a.indexOf(object.a.substring(1000000) + "b")',
-    'object.a.split("").size()',
-    "object.a.lowerAscii().upperAscii().trim().size()",
-    'object.a.find("(a*)*b")',
-    'object.a.findAll("a").size()',
-    'object.a.findAll("a*").size()',
-    'object.a.matches("(a|aa)+$")',
-    "isURL(object.a) || isURL(object.percent) || isURL(object.query)",
-    "url(object.percent).getEscapedPath().size()",
-    "[url(object.query)].map(u, lists.range(1000).map(i, u.getQuery().size())).size()",
-    "isIP(object.dots) || isIP(object.colons) || isIP(object.a) || isCIDR(object.dots)",
-    "isQuantity(object.digits)",
-    "quantity(object.digits).add(1).isInteger()",
-    'quantity("1e9999999").isGreaterThan(quantity("1e-9999999"))',
-    'quantity("1e9999999").add(quantity("1"))',
-    'quantity("1E999999999999999999").add(1)',
-    "isSemver(object.dots) || isSemver(object.digits)",
-    "duration(object.units)",
-    "timestamp(object.digits)",
-    "int(object.digits)",
-    "double(object.digits)",
-    "format.dns1123Subdomain().validate(object.dashes).hasValue()",
-    'format.dns1123Label().validate(object.a.substring(0, 9000) + "!").hasValue()',
-    "format.byte().validate(object.digits.substring(0, 9000)).hasValue()",
-    "strings.quote(object.a).size()",
-    '"%.1000000f".format([1.0]).size()',
-    '"%.999999999f".format([1.0]).size()',
-    '"%.65535e".format([1.0]).size()',
-    "sets.equivalent(object.list, object.list)",
-    "object.list.sum() + object.list.max() + object.list.indexOf(-1)",
-    'object.words.includes("b")',
-]
+#: Each expression with a part of its error, or None if it has a value.
+ENDS = {
+    'object.a.replace("a", object.a).size()': "too large",
+    'object.a.replace("", object.a).size()': "too large",
+    "object.words.map(w, object.a).join(object.a).size()": "too large",
+    '"%s%s%s%s".format([object.words, object.words, object.a, object.a]).size()': "too large",
+    'lists.range(4000).map(i, "%s".format([object.a])).size()': "too large",
+    'lists.range(3000).map(i, object.words[0].replace("a", object.words[0])).size()': "too large",
+    "lists.range(9223372036854775807).size()": "exceeds maximum",
+    "lists.range(100000000).size()": "exceeds maximum",
+    "lists.range(900000).reverse().size()": "cost limit exceeded",
+    "(object.list + object.list).sort().size()": None,
+    "object.list.distinct().size()": "cost limit exceeded",
+    "object.list.map(x, object.list).flatten().size()": "too large",
+    'object.a.lastIndexOf("aaab")': None,
+    'object.a.lastIndexOf(object.a + "b")': None,
+    'object.a.indexOf(object.a.substring(1000000) + "b")': None,
+    'object.a.split("").size()': None,
+    "object.a.lowerAscii().upperAscii().trim().size()": None,
+    'object.a.find("(a*)*b")': None,
+    'object.a.findAll("a").size()': "more than 262144 matches",
+    'object.a.findAll("a*").size()': None,
+    'object.a.matches("(a|aa)+$")': None,
+    "isURL(object.a) || isURL(object.percent) || isURL(object.query)": None,
+    "url(object.percent).getEscapedPath().size()": None,
+    "[url(object.query)].map(u, lists.range(1000).map(i, u.getQuery().size())).size()": None,
+    "isIP(object.dots) || isIP(object.colons) || isIP(object.a) || isCIDR(object.dots)": None,
+    "isQuantity(object.digits)": None,
+    "quantity(object.digits).add(1).isInteger()": "too many digits",
+    'quantity("1e9999999").isGreaterThan(quantity("1e-9999999"))': None,
+    'quantity("1e9999999").add(quantity("1"))': "too far apart",
+    'quantity("1E999999999999999999").add(1)': None,
+    "isSemver(object.dots) || isSemver(object.digits)": None,
+    "duration(object.units)": "type conversion error",
+    "timestamp(object.digits)": "type conversion error",
+    "int(object.digits)": "type conversion error",
+    "double(object.digits)": "type conversion error",
+    "format.dns1123Subdomain().validate(object.dashes).hasValue()": "cost limit exceeded",
+    'format.dns1123Label().validate(object.a.substring(0, 9000) + "!").hasValue()': None,
+    "format.byte().validate(object.digits.substring(0, 9000)).hasValue()": None,
+    "strings.quote(object.a).size()": None,
+    '"%.1000000f".format([1.0]).size()': None,
+    '"%.999999999f".format([1.0]).size()': None,
+    '"%.65535e".format([1.0]).size()': None,
+    "sets.equivalent(object.list, object.list)": "cost limit exceeded",
+    "object.list.sum() + object.list.max() + object.list.indexOf(-1)": None,
+    'object.words.includes("b")': "cost limit exceeded",
+}
+
+
+def peak_kib() -> int:
+    return int(re.findall(r"VmHWM:\s+(\d+)", Path("/proc/self/status").read_text())[0])
 
 
 @pytest.mark.parametrize("text", ENDS)
@@ -94,13 +100,15 @@ def test_hostile_expressions_end_quickly_with_little_memory(
     environment: Environment, value: dict[str, object], text: str
 ) -> None:
     program = environment.compile(text)
-    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    started = time.monotonic()
+    Path("/proc/self/clear_refs").write_text("5")  # forget the peak of earlier tests
+    before, started = peak_kib(), time.thread_time()
     outcome = program.run({"object": value})
-    took = time.monotonic() - started
-    assert took < SECONDS
-    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < MEMORY_KIB
-    assert outcome.error is None or isinstance(outcome.error, EvaluationError | CostLimitExceeded)
+    assert time.thread_time() - started < SECONDS
+    assert peak_kib() - before < MEMORY_KIB
+    if ENDS[text] is None:
+        assert outcome.error is None
+    else:
+        assert ENDS[text] in str(outcome.error)
 
 
 def test_a_list_too_large_to_build_costs_what_it_would_have(environment: Environment) -> None:
@@ -113,10 +121,10 @@ def test_a_list_too_large_to_build_costs_what_it_would_have(environment: Environ
 def test_texts_that_grow_without_cost_are_counted(environment: Environment) -> None:
     text = 'lists.range(3000).map(i, object.w.replace("a", object.w)).size()'
     outcome = environment.compile(text).run({"object": {"w": "a" * 1000}})
-    assert isinstance(outcome.error, EvaluationError | CostLimitExceeded)
+    assert "too large" in str(outcome.error)
 
 
 def test_layers_of_lists_are_printed_within_bounds(environment: Environment) -> None:
     text = '"%s".format([' + "[[1]]" + "".join(f".map(x{i}, [x{i}, x{i}])" for i in range(60)) + "]).size()"
     outcome = environment.compile(text).run({"object": {}})
-    assert isinstance(outcome.error, EvaluationError)
+    assert "too large" in str(outcome.error)

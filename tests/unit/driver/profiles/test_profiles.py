@@ -39,7 +39,9 @@ def test_every_share_has_an_environment(profile: Profile) -> None:
 
 
 def test_device_names_are_stable(profile: Profile) -> None:
-    assert [device.name for device in profile.devices()] == [device.name for device in profile.devices()]
+    """Allocations and checkpoints name the devices, so a new version must keep the names."""
+    names = {"nic.sharingaffinity.dev": ["eth1", "eth2"], "fpga.sharingaffinity.dev": ["fpga0", "fpga1"]}
+    assert [device.name for device in profile.devices()] == names[profile.driver]
 
 
 @pytest.mark.parametrize(
