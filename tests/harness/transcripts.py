@@ -43,7 +43,14 @@ class Command:
     expected: tuple[str, ...]
 
 
-Step = File | Driver | Command
+@dataclass(frozen=True, slots=True)
+class Script:
+    """An `sh` block: commands that have to succeed, and whose output the page does not show."""
+
+    text: str
+
+
+Step = File | Driver | Command | Script
 
 
 def steps(page: str) -> Iterator[Step]:
@@ -55,6 +62,8 @@ def steps(page: str) -> Iterator[Step]:
             yield File(block["title"], re.sub(r" # \(\d+\)!$", "", block["text"], flags=re.MULTILINE))
         elif block["language"] == "console":
             yield from _commands(block["text"].splitlines())
+        elif block["language"] == "sh":
+            yield Script(block["text"])
 
 
 def _commands(lines: Sequence[str]) -> Iterator[Command]:
