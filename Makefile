@@ -1,7 +1,8 @@
 # Everything starts here and needs only make and Python >= 3.11: the first target that needs packages makes .venv.
 #   make try                  who shares a device and who waits, without a cluster
 #   make demo                 the story, on a real cluster of its own
-#   make test                 all tests that this host can run
+#   make test                 the tests that need no Go, Docker or root
+#   make test-all             all tests that this host can run
 #   make help                 the rest
 
 SHELL := /bin/sh
@@ -35,7 +36,7 @@ unexport PYTHONHOME PYTHONPATH PYTHONSAFEPATH VIRTUAL_ENV
 # Without bytecode, every process compiles its imports again, which takes seconds.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help python bootstrap try demo test test-long ci lint format bench docs images release build lock clean
+.PHONY: help python bootstrap try demo test test-all test-long ci lint format bench docs images release build lock clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 20
@@ -59,13 +60,16 @@ demo: python ## the story on a real cluster; CLUSTER=local|kind|current picks on
 	@"$(PYTHON)" -m tools.bootstrap
 	@exec "$(PY)" -m e2e.demo --cluster "$(or $(CLUSTER),auto)"
 
-test: bootstrap ## all tests this host can run; STAGES= and ARGS= narrow it
+test: bootstrap ## the tests that need no Go, Docker or root; with STAGES= or CLUSTER=, like test-all
+	@exec "$(PY)" -m tools.run_tests --stages "$(or $(STAGES),$(if $(CLUSTER),,unit))" -- $(ARGS)
+
+test-all: bootstrap ## all tests this host can run; STAGES= and ARGS= narrow it
 	@exec "$(PY)" -m tools.run_tests --stages "$(STAGES)" -- $(ARGS)
 
-test-long: bootstrap ## the tests that exceed the time budget of make test
+test-long: bootstrap ## the tests that are too slow for make test-all
 	@exec "$(PY)" -m tools.run_tests --stages "$(or $(STAGES),long)" -- $(ARGS)
 
-ci: bootstrap ## lint and make test with the strictness of CI
+ci: bootstrap ## lint and make test-all with the strictness of CI
 	@exec env CI=true "$(PY)" -m tools.run_tests --lint --stages "$(STAGES)" -- $(ARGS)
 
 lint: bootstrap ## ruff, mypy --strict, layers
@@ -78,7 +82,7 @@ format: bootstrap ## let ruff format and fix
 bench: bootstrap ## throughput and latency
 	@if [ -d bench ]; then "$(PY)" -m bench $(ARGS); else echo 'no benchmarks in this tree yet' >&2; exit 2; fi
 
-build: bootstrap ## cluster binaries, into a cache of this user (test and demo do it themselves)
+build: bootstrap ## cluster binaries, into a cache of this user (test-all and demo do it themselves)
 	@exec "$(PY)" -m e2e build $(ARGS)
 
 docs: bootstrap ## update the reference pages, and show the documentation at http://localhost:8000
