@@ -22,8 +22,9 @@ for _name in ("NO_PROXY", "no_proxy"):
 
 # No deadline, because clusters share the machine. CI repeats the same examples every time, so that a landing
 # does not fail for a new example. On other machines, hypothesis explores.
-hypothesis.settings.register_profile("desk", deadline=None)
-hypothesis.settings.register_profile("ci", deadline=None, derandomize=True, print_blob=True)
+_patient = hypothesis.settings(deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
+hypothesis.settings.register_profile("desk", _patient)
+hypothesis.settings.register_profile("ci", _patient, derandomize=True, print_blob=True)
 hypothesis.settings.load_profile("ci" if os.environ.get("CI") else "desk")
 
 

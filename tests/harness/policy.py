@@ -92,10 +92,14 @@ class Policy:
         return any(f"[{skip.name}]" in reason for skip in self.skips)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, object, object]:
+    def pytest_collection_modifyitems(
+        self, config: pytest.Config, items: list[pytest.Item]
+    ) -> Generator[None, object, object]:
         for item in items:
             mark(item)
         outcome = yield  # -m and -k select first, so that only the remaining tests need a probe
+        if config.option.collectonly:  # probes fetch programs, and nothing will run
+            return outcome
         for item in items:
             names = {marker.name for marker in item.iter_markers()}
             for skip in self.skips:

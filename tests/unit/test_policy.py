@@ -77,6 +77,14 @@ def test_empty_suite_fails(tmp_path: Path) -> None:
     assert run(tmp_path, "", "true")[0] == 5
 
 
+def test_listing_the_tests_asks_no_probe(tmp_path, monkeypatch):
+    """`make test` lists tests of all stages, and must not fetch Go for that."""
+    (tmp_path / "conftest.py").write_text("from harness import policy\npolicy.Skip.missing = None\n")
+    monkeypatch.setenv("PYTEST_ADDOPTS", "--collect-only")
+    code, output = run(tmp_path, "def test_a(two_nodes): pass", "true")
+    assert code == 0, output
+
+
 def test_fixture_marks_and_probe_skips(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     skip = policy.Skip("x", "needs a moon", "harness.policy:strict", markers=("e2e",), tests=("a/b.py::*",))
     assert skip.covers("c.py::test", ["e2e"])
