@@ -12,6 +12,7 @@ here, so that values, errors and costs are cel-go's. The package knows nothing o
 
 from __future__ import annotations
 
+from kubernetes_cel import deprecated
 from kubernetes_cel.environment import MAX_LENGTH, OBJECT_SIZE, Environment
 from kubernetes_cel.errors import (
     CelError,
@@ -45,3 +46,6 @@ __all__ = [
     "Program",
     "from_json",
 ]
+
+
+deprecated.restore(__name__)

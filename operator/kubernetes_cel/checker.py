@@ -87,7 +87,9 @@ class _Checker:
         self._report(node, f"expected type '{format_type(expected)}' but found '{format_type(actual)}'")
 
     def _undeclared(self, node: int, name: str) -> None:
-        self._report(node, f"undeclared reference to '{name}' (in container '')")
+        self._report(
+            node, f"undeclared reference to '{name}' (in container '{self._declarations.container}')"
+        )
         self.types[node] = types.error
 
     # -- names
@@ -98,18 +100,29 @@ class _Checker:
                 return scope[name]
         return None
 
-    def _global(self, name: str) -> tuple[Type, Any] | None:
-        """The type of a variable and None, or the type of a constant and its value."""
-        declared = self._declarations.variables.get(name)
-        if declared is not None:
-            return declared, None
-        named = self._declarations.type_names.get(name)
-        if named is not None:
-            return types.type_of_type(named), named
-        message = messages.TYPES.get(name)
-        if message is not None:
-            return types.type_of_type(message), message if message.kind == types.STRUCT else MISSING
-        return (types.int_, 0) if name == messages.NULL else None
+    def _candidates(self, name: str) -> list[str]:
+        """The possible full names of a name. The innermost namespace of the container comes first."""
+        if name.startswith("."):
+            return [name[1:]]
+        parts = self._declarations.container.split(".") if self._declarations.container else []
+        return [".".join([*parts[:length], name]) for length in range(len(parts), -1, -1)]
+
+    def _global(self, name: str) -> tuple[str, Type, Any] | None:
+        """The full name of a variable, its type and None; or of a constant, its type and its value."""
+        for candidate in self._candidates(name):
+            declared = self._declarations.variables.get(candidate)
+            if declared is not None:
+                return candidate, declared, None
+            named = self._declarations.type_names.get(candidate)
+            if named is not None:
+                return candidate, types.type_of_type(named), named
+            message = messages.TYPES.get(candidate)
+            if message is not None:
+                value = message if message.kind == types.STRUCT else MISSING
+                return candidate, types.type_of_type(message), value
+            if candidate == messages.NULL:
+                return candidate, types.int_, 0
+        return None
 
     def _resolve_name(self, node: Expr, name: str) -> bool:
         """Give a node the type of a name, if there is such a name."""
@@ -122,14 +135,16 @@ class _Checker:
                 return False  # a selection on a local variable
             self.types[node.id] = local
             return True
-        found = self._global(bare)
+        found = self._global(name)
         if found is None:
             return False
-        self.types[node.id], constant = found
+        full, self.types[node.id], constant = found
         if constant is not None:
             self.constants[node.id] = constant
         elif isinstance(node, Select):
-            self.names[node.id] = bare if local is None else f".{bare}"
+            self.names[node.id] = full if local is None else f".{full}"
+        elif isinstance(node, Ident) and full != bare:
+            node.name = full
         return True
 
     # -- nodes
@@ -196,7 +211,8 @@ class _Checker:
         return types.optional_of(result) if was_optional or optional else result
 
     def _function(self, name: str) -> Function | None:
-        return self._declarations.functions.get(name.removeprefix("."))
+        functions = self._declarations.functions
+        return next((functions[c] for c in self._candidates(name) if c in functions), None)
 
     def _call(self, node: Call) -> Work[None]:
         if node.function == "_?._":
@@ -342,18 +358,18 @@ class _Checker:
 
     def _message(self, node: StructLiteral) -> Mapping[str, Type] | None:
         """Give a message literal its type; the fields it may have, None when it cannot be constructed."""
-        name = node.name.removeprefix(".")
-        message = messages.TYPES.get(name)
-        if message is not None:
-            node.name = name
-            self.types[node.id] = message
-            return messages.fields(message)
-        named = self._declarations.type_names.get(name)
-        if named is None:
-            self._undeclared(node.id, node.name)
-        else:
-            self._report(node.id, f"'{named.name}' is not a message type")
-            self.types[node.id] = types.error
+        for candidate in self._candidates(node.name):
+            message = messages.TYPES.get(candidate)
+            if message is not None:
+                node.name = candidate
+                self.types[node.id] = message
+                return messages.fields(message)
+            named = self._declarations.type_names.get(candidate)
+            if named is not None:
+                self._report(node.id, f"'{named.name}' is not a message type")
+                self.types[node.id] = types.error
+                return None
+        self._undeclared(node.id, node.name)
         return None
 
     def _comprehension(self, node: Comprehension) -> Work[None]:

@@ -41,3 +41,6 @@ from sharing_affinity.api.slices import parse_slice as parse_slice
 from sharing_affinity.api.taints import TaintRule as TaintRule
 from sharing_affinity.api.taints import fence_of as fence_of
 from sharing_affinity.api.taints import parse_taint_rule as parse_taint_rule
+from sharing_affinity.deprecated.names import restore as _restore
+
+_restore(__name__)

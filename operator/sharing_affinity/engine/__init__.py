@@ -6,6 +6,7 @@ JSON, and decisions are values. So every decision can be repeated from files.
 
 from __future__ import annotations
 
+from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.engine.core import Engine as Engine
 from sharing_affinity.engine.types import EXTRACTING as EXTRACTING
 from sharing_affinity.engine.types import Applied as Applied
@@ -30,3 +31,5 @@ from sharing_affinity.engine.types import Reason as Reason
 from sharing_affinity.engine.types import Release as Release
 from sharing_affinity.engine.types import SliceStatus as SliceStatus
 from sharing_affinity.engine.types import Unplaced as Unplaced
+
+_restore(__name__)

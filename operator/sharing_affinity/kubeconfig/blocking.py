@@ -33,8 +33,11 @@ class Login:
         self._read()
         self._read_at = time.monotonic()
 
+    def _find(self) -> Credentials:
+        return find(*self._where)
+
     def _read(self) -> None:
-        found = find(*self._where)
+        found = self._find()
         self.tls = None if found.tls is None else found.tls.context()
         self.found = found
 
@@ -128,6 +131,7 @@ class Session:
             Configuration(
                 host=found.server,
                 verify_ssl=found.tls is None or found.tls.verify,
+                tls_server_name=(found.tls.server_name or None) if found.tls else None,
                 proxy=found.proxy,
                 no_proxy="",
                 proxy_headers=proxy_headers,

@@ -8,6 +8,7 @@ Left to kube-scheduler are unbound volumes, volume limits, namespace selectors o
 minDomains, and scheduler plugins.
 """
 
+from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.nodes.fit import Demand as Demand
 from sharing_affinity.nodes.fit import Fit as Fit
 from sharing_affinity.nodes.fit import is_repelled as is_repelled
@@ -19,3 +20,5 @@ from sharing_affinity.nodes.topology import namespaces_around as namespaces_arou
 from sharing_affinity.nodes.usage import Load as Load
 from sharing_affinity.nodes.usage import Usage as Usage
 from sharing_affinity.nodes.usage import label_names as label_names
+
+_restore(__name__)

@@ -1,0 +1,53 @@
+"""Where the names of c90b21c are today. `modules` has the modules that moved as a whole."""
+
+import importlib
+import sys
+
+from sharing_affinity.deprecated.forwarding import Names
+
+_TABLE = {
+    ".allocator": {".allocator.model": "Chosen", ".deprecated.builder": "Builder KeysOf"},
+    ".allocator.model": {".deprecated.builder": "KeysOf"},
+    ".allocator.prepare": {
+        ".allocator": "NodePool pools_on_node",
+        ".allocator.selectors": "Verdict",
+        ".deprecated.builder": "Builder CandidatesOf",
+    },
+    ".api": {
+        ".api.claims": "DeviceRequest SubRequest",
+        ".api.core_objects": "PodClaim",
+        ".api.keys": "key_map",
+        ".api.taints": "Taint Toleration",
+    },
+    ".engine": {".engine.types": "DeviceVerdict Diagnosis Event NodeVerdict"},
+    ".engine.auditing": {".engine.audit": "STEP audit misplaced rebuild"},
+    ".engine.deciding": {
+        ".engine.placement.placer": "MAX_STEPS MAX_ALL_STEPS MAX_COMPARED DETAIL Decider=Placer"
+    },
+    ".engine.extracting": {".engine.queue.extraction_queue": "Extractors Extractions=ExtractionQueue"},
+    ".engine.matching": {
+        ".engine": "PoolId",
+        ".engine.state.device_index": "Signature AT_ONCE TooManySignatures signature Matches",
+    },
+    ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
+    ".engine.published": {".engine.state.pool_cache": "Refreshed"},
+    ".engine.releasing": {".engine.releases": "is_own"},
+    ".engine.setbacks": {".engine.queue.node_backoff": "Exclusion"},
+    ".engine.views": {".engine.reports.lock_table": "affinity_pools lock_table slice_status fingerprint"},
+    ".engine.world": {
+        ".engine.state.cluster_state": "World=ClusterState",
+        ".engine.state.assumptions": "ClaimKey Assumption",
+    },
+}
+_SUCCESSORS = {"KeysOf": ".allocator.Problem.keys", ".deprecated.builder": ".engine.Engine.decide"}
+NAMES = Names("sharing_affinity", _TABLE, _SUCCESSORS)
+sys.meta_path.append(NAMES)
+
+
+def restore(package: str) -> None:
+    """Give a package its old names, and its classes their old members. Call it in the package's last line."""
+    layer = package.removeprefix("sharing_affinity")
+    for module in _TABLE:
+        if module.startswith(layer) and f"sharing_affinity{module}" in sys.modules:
+            NAMES.serve(f"sharing_affinity{module}")
+    importlib.import_module(f"sharing_affinity.deprecated{layer}")
