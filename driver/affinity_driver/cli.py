@@ -14,7 +14,10 @@ from pathlib import Path
 
 import structlog
 
+from sharing_affinity import __version__
+
 from . import doctor, node_status, probes
+from .deprecated import commands as deprecated
 from .driver import Driver, DriverOptions, instance_name
 from .hardware import MockDevices, boot_id
 from .kube import AccessError, KubeClient, Login
@@ -28,6 +31,9 @@ GOOD, BAD_INPUT, NO_ACCESS = 0, 2, 3
 def parser() -> argparse.ArgumentParser:
     top = argparse.ArgumentParser(
         prog="affinity-driver", description="A DRA driver for mock devices that pods share."
+    )
+    top.add_argument(
+        "--version", action="version", version=f"%(prog)s {__version__}", help="show the version and exit"
     )
     commands = top.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
@@ -45,7 +51,7 @@ def parser() -> argparse.ArgumentParser:
         help="time to program a device (default: the profile's)",
     )
     add("--no-affinity", action="store_true", help="let kube-scheduler share the devices freely")
-    settle = "after tainting devices in use, wait this long before publishing extractors [%(default)s]"
+    settle = "after tainting devices in use, publish extractors this much later (default: %(default)g)"
     add("--fence-settle", type=float, default=30.0, metavar="SECONDS", help=settle)
     add("--no-publish", action="store_true", help="do not publish slices")
     add(
@@ -67,23 +73,28 @@ def parser() -> argparse.ArgumentParser:
     )
     levels = ["debug", "info", "warning", "error"]
     add("--log-level", choices=levels, default="info", help="minimum log level (default: %(default)s)")
-    run.set_defaults(function=_run)
+    run.set_defaults(function=_run, driver_class=Driver)
+    deprecated.add_flags(run)
 
     status = commands.add_parser("status", help="show devices and prepared claims on this node")
     _add_driver(status)
-    status.add_argument("-o", "--output", choices=["table", "json"], default="table")
+    status.add_argument(
+        "-o", "--output", choices=["table", "json"], default="table", help="output format (default: table)"
+    )
     status.set_defaults(function=_status)
 
     examine = commands.add_parser("doctor", help="find out why the driver does not work on this node")
     _add_driver(examine)
     _add_node(examine)
-    examine.add_argument("-o", "--output", choices=["table", "json"], default="table")
+    examine.add_argument(
+        "-o", "--output", choices=["table", "json"], default="table", help="output format (default: table)"
+    )
     examine.set_defaults(function=_doctor)
     return top
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    arguments = parser().parse_args(argv)
+    arguments = deprecated.parse(sys.argv[1:] if argv is None else argv) or parser().parse_args(argv)
     code: int = GOOD
     try:
         code = arguments.function(arguments)
@@ -165,7 +176,7 @@ def _run(arguments: argparse.Namespace) -> int:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stopping.set())
     try:
-        driver = Driver(options, _api(arguments))
+        driver: Driver = a.driver_class(options, _api(arguments))
         checks = {"/healthz": driver.unhealthy, "/readyz": driver.unready}
         # Before the driver: once it has started, the kubelet knows its sockets.
         stop_http = (

@@ -7,6 +7,7 @@ that they do not know.
 import json
 import socket
 from collections.abc import Iterator, Mapping
+from typing import Self
 from urllib.parse import urlencode
 
 import urllib3
@@ -17,6 +18,7 @@ from sharing_affinity.kubeconfig import AccessError as AccessError
 from sharing_affinity.kubeconfig.blocking import Login as Login
 from sharing_affinity.kubeconfig.blocking import Session
 
+from . import deprecated
 from .json_types import JsonObject
 
 APPLY = "application/apply-patch+yaml"
@@ -43,6 +45,18 @@ class ApiError(Exception):
     def gone(self) -> bool:
         """Whether the object does not exist. A 404 without this reason can come from a proxy."""
         return self.code == 404 and self.reason == "NotFound"
+
+
+class WatchEvent(str):
+    """The type of an event (``ADDED``, ...), which also carries the event's object."""
+
+    type: str
+    object: JsonObject
+
+    def __new__(cls, type: str, object: JsonObject) -> Self:  # noqa: A002 - the names in the API
+        event = super().__new__(cls, type)
+        event.type, event.object = type, object
+        return event
 
 
 class KubeClient:
@@ -87,8 +101,8 @@ class KubeClient:
             if error.code != 404:
                 raise
 
-    def watch(self, path: str, query: Mapping[str, str], seconds: int) -> Iterator[str]:
-        """The types of events (``ADDED``, ...) until the server ends the watch, after about ``seconds``."""
+    def watch(self, path: str, query: Mapping[str, str], seconds: int) -> Iterator[WatchEvent]:
+        """The events until the server ends the watch, after about ``seconds``."""
         query = {**query, "watch": "true", "timeoutSeconds": str(seconds)}
         try:
             with self._request("GET", f"{path}?{urlencode(query)}", seconds + 15.0, stream=True) as response:
@@ -98,9 +112,11 @@ class KubeClient:
                     event = decode(line)
                     if event["type"] == "ERROR":
                         raise ApiError(
-                            event["object"].get("code", 0), "", str(event["object"].get("message"))
+                            event["object"].get("code", 0),
+                            event["object"].get("reason", ""),
+                            str(event["object"].get("message")),
                         )
-                    yield str(event["type"])
+                    yield WatchEvent(event["type"], event["object"])
         except (HTTPError, OSError, ValueError) as error:
             raise ApiError(0, "", f"watch of {path} ended: {error}") from error
 
@@ -145,3 +161,6 @@ def _error(code: int, body: bytes) -> ApiError:
         return ApiError(code, str(status.get("reason", "")), str(status.get("message", "")))
     except (ValueError, AttributeError):
         return ApiError(code, "", body[:200].decode(errors="replace"))
+
+
+deprecated.restore(__name__)

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from affinity_driver import deprecated
 from affinity_driver.hardware import MockDevices
 from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.state.prepared import Share
@@ -102,3 +103,6 @@ class Profile(ABC):
     def report(self, share: Share) -> JsonObject:
         """``data`` and ``networkData`` of the device in the claim's status (KEP-4817)."""
         return {"data": {"keys": dict(share.keys), "settings": share.settings}}
+
+
+deprecated.restore(__name__)

@@ -1,0 +1,14 @@
+"""What earlier releases offered: see docs/compatibility.md. A new driver needs nothing from this package."""
+
+import importlib
+import sys
+
+from .names import NAMES
+
+sys.meta_path.append(NAMES)
+
+
+def restore(module: str) -> None:
+    """Give a module its old names, and its classes their old members. Call it in the module's last line."""
+    NAMES.serve(module)
+    importlib.import_module(f"{__name__}.{module.split('.')[1]}").extend(sys.modules[module])
