@@ -57,6 +57,7 @@ nav:
   - Reference:
       - Troubleshooting: troubleshooting.md
       - Credentials: credentials.md
+      - Compatibility: compatibility.md
       - Custom resources: reference/custom-resources.md
       - Commands: reference/commands.md
       - Helm values: reference/helm-values.md
@@ -66,8 +67,6 @@ nav:
       - Design: design.md
       - Decisions: decisions.md
       - Benchmarks: benchmarks.md
-exclude_docs: |
-  schemas/
 validation:
   omitted_files: warn
   absolute_links: warn

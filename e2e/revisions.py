@@ -1,4 +1,4 @@
-"""The revision before this one, as a tree of files: what an upgrade starts from."""
+"""Earlier revisions, as trees of files: what an upgrade starts from."""
 
 import io
 import subprocess
@@ -9,7 +9,9 @@ from e2e.errors import ClusterError
 from e2e.product import ROOT
 
 #: The installed files, and the sources of the images.
-PARTS = ("operator", "driver", "crds", "manifests", "e2e/images")
+PARTS = ("operator", "driver", "crds", "manifests", "e2e/images", "uv.lock")
+#: The commits that count as releases, oldest first: see docs/compatibility.md.
+RELEASES = ("c90b21c", "5305fb6")
 
 
 def previous() -> str:
@@ -24,8 +26,8 @@ def previous() -> str:
 
 
 def extract(commit: str, folder: Path) -> Path:
-    """Write the installed parts of a commit into a folder; returns it."""
-    with tarfile.open(fileobj=io.BytesIO(_git("archive", commit, "--", *PARTS))) as archive:
+    """Write the files of a commit into a folder; returns it."""
+    with tarfile.open(fileobj=io.BytesIO(_git("archive", commit))) as archive:
         archive.extractall(folder, filter="data")
     return folder
 

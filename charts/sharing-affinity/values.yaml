@@ -10,8 +10,9 @@ commonAnnotations: {}
 image:
   # The image of the operator and the webhook, without its tag.
   repository: localhost/sharing-affinity/operator
-  # Empty: the chart's appVersion.
+  # The image's tag. Use a new one for each upgrade. Empty: the chart's appVersion.
   tag: ""
+  # When a node pulls the image: Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
   # Secrets for the registry, each as `NAME` or `{name: NAME}`.
   pullSecrets: []
@@ -25,16 +26,24 @@ operator:
   extractorErrors: abort
   # Flags of `sharing-affinity run`, such as --scheduler-names=default-scheduler,batch
   extraArgs: []
+  # The priority class of the pods.
   priorityClassName: system-cluster-critical
   resources:
+    # CPU and memory reserved for each pod.
     requests: {cpu: 100m, memory: 128Mi}
+    # Resource limits of each pod.
     limits: {memory: 512Mi}
+  # Labels of the nodes that the pods may run on.
   nodeSelector: {}
+  # Node taints that the pods tolerate.
   tolerations: []
+  # Node and pod affinity of the pods.
   affinity: {}
   # debug, info, warning or error. Empty: info.
   logLevel: ""
+  # More labels of the pods.
   podLabels: {}
+  # More annotations of the pods.
   podAnnotations: {}
   # Merged into the pod's securityContext, which has runAsNonRoot and the default seccomp profile.
   podSecurityContext: {}
@@ -47,16 +56,24 @@ webhook:
   replicas: 2
   # Flags of `sharing-affinity webhook`
   extraArgs: []
+  # The priority class of the pods.
   priorityClassName: system-cluster-critical
   resources:
+    # CPU and memory reserved for each pod.
     requests: {cpu: 20m, memory: 96Mi}
+    # Resource limits of each pod.
     limits: {memory: 256Mi}
+  # Labels of the nodes that the pods may run on.
   nodeSelector: {}
+  # Node taints that the pods tolerate.
   tolerations: []
+  # Node and pod affinity of the pods.
   affinity: {}
   # debug, info, warning or error. Empty: info.
   logLevel: ""
+  # More labels of the pods.
   podLabels: {}
+  # More annotations of the pods.
   podAnnotations: {}
   # Merged into the pod's securityContext, which has runAsNonRoot and the default seccomp profile.
   podSecurityContext: {}

@@ -522,7 +522,8 @@ spec:
         description: |-
           SharingAffinitySlice declares, for every device of one DRA pool, which values of a claim's opaque
           configuration must agree before two claims may share a device. A driver publishes it beside the
-          ResourceSlices of the pool and counts it in pool.resourceSliceCount.
+          ResourceSlices of the pool. Its pool.resourceSliceCount counts the slices of both kinds; that of a
+          ResourceSlice counts only the ResourceSlices.
         properties:
           apiVersion:
             type: string

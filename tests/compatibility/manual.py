@@ -1,0 +1,34 @@
+"""The steps of docs/upgrade.md."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from e2e import build, versions
+from e2e.product import ROOT
+
+
+def steps(heading):
+    """The shell blocks of a section."""
+    page = (ROOT / "docs/upgrade.md").read_text()
+    section = page.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
+
+
+def run(cluster, *scripts, checkout=ROOT, programs=(), **variables):
+    """Run scripts in a checkout, with kubectl, the command line and ``programs`` on the PATH."""
+    (binaries,) = build.ensure(versions.kubernetes(cluster.kubernetes))
+    folders = [binaries, *(Path(program).parent for program in (sys.executable, *programs)), os.defpath]
+    env = {
+        "PATH": os.pathsep.join(map(str, folders)),
+        "HOME": str(cluster.folder),
+        "KUBECONFIG": str(cluster.kubeconfig),
+        **variables,
+    }
+    for script in scripts:
+        done = subprocess.run(
+            ["sh", "-ec", script], env=env, cwd=checkout, capture_output=True, text=True, timeout=600
+        )
+        assert done.returncode == 0, script + done.stdout + done.stderr

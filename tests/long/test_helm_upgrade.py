@@ -1,0 +1,105 @@
+"""Upgrade each release and roll it back by the steps of docs/upgrade.md, while pods use the devices."""
+
+import functools
+import os
+
+import pytest
+from compatibility import manual
+from harness.pods import Pods
+
+from e2e import backends, helm, product, revisions
+from e2e.cluster import wait_for
+from e2e.images import archives
+from e2e.options import Options
+
+REGISTRY = "localhost/upgraded"
+INSTALL = """
+helm install sharing-affinity charts/sharing-affinity --namespace sharing-affinity-system --create-namespace \
+  --set image.repository=$REGISTRY/operator --set-string image.tag=$TAG --set webhook.replicas=1 --wait
+"""
+
+
+@pytest.fixture
+def cluster():
+    """A cluster without the definitions, which the old chart has to install."""
+    made = backends.up(backends.of_tests(), Options(name=f"pytest-helm-{os.getpid()}", nodes=1))
+    try:
+        made.load(archives.test_archive())
+        yield made
+    finally:
+        print(f"logs: {made.save_logs()}")
+        made.down()
+
+
+@pytest.mark.parametrize("release", revisions.RELEASES)
+def test_upgrade_and_roll_back(cluster, release, tmp_path):
+    old = revisions.extract(release, tmp_path)
+    for tree, tag in ((old, release), (product.ROOT, "new")):
+        for name, application in (("operator", archives.OPERATOR), ("driver", archives.DRIVER)):
+            cluster.load(archives.application_archive(application, tree, f"{REGISTRY}/{name}:{tag}"))
+    run = functools.partial(manual.run, cluster, programs=[helm.program()], REGISTRY=REGISTRY, TAG="new")
+    upgrade_operator, upgrade_driver = manual.steps("Upgrade the operator"), manual.steps("Upgrade a driver")
+    undo_driver, undo_operator = manual.steps("Roll back")
+
+    run(INSTALL, upgrade_driver[0], checkout=old, TAG=release)
+    pods = Pods(cluster, "default")
+    for subnet in "ab":
+        pods.start(f"keep-{subnet}", subnet)
+        pods.running(f"keep-{subnet}")
+    before = allocations(pods)
+    assert pods.device("keep-a") != pods.device("keep-b")
+
+    def versions_are(operator, driver):
+        wanted = {f"{REGISTRY}/operator:{operator}", f"{REGISTRY}/driver:{driver}"}
+        wait_for(f"only {wanted} run", lambda: images(cluster) == wanted, 180)
+
+    def joins(name):
+        """Without the lock, the pod would get the first device, which keep-a holds."""
+        pods.running(name)
+        assert pods.device(name) == pods.device("keep-b")
+        pods.undisturbed("keep-a", "keep-b")
+        assert allocations(pods) == before
+
+    for name, scripts, operator, driver in (
+        ("new-operator", upgrade_operator, "new", release),
+        ("new-driver", upgrade_driver, "new", "new"),
+        ("old-driver", [undo_driver], "new", release),
+        ("old-operator", [undo_operator], release, release),
+        ("upgraded-again", upgrade_operator + upgrade_driver, "new", "new"),
+    ):
+        run(*scripts)
+        versions_are(operator, driver)
+        pods.start(name, "b")
+        joins(name)
+    webhook = f"/apis/apps/v1/namespaces/{product.NAMESPACE}/deployments/sharing-affinity-webhook"
+    assert cluster.request("GET", webhook)["spec"]["replicas"] == 1
+
+    if release == "c90b21c":  # the wrong order delays new pods, and harms none
+        run(undo_operator)
+        versions_are(release, "new")
+        pods.start("waiter", "b")
+        wait_for("the operator refuses the pod", lambda: is_refused(cluster, "waiter"))
+        assert pods.device("waiter") is None
+        run(undo_driver)
+        joins("waiter")
+    pods.end(*pods.names())
+
+
+def allocations(pods):
+    claims = map(pods.claim, ("keep-a", "keep-b"))
+    return [(claim["metadata"]["annotations"], claim["status"]["allocation"]) for claim in claims]
+
+
+def images(cluster):
+    return {
+        container["image"]
+        for namespace in (product.NAMESPACE, product.DRIVER_NAMESPACE)
+        for pod in cluster.request("GET", f"/api/v1/namespaces/{namespace}/pods")["items"]
+        for container in pod["spec"]["containers"]
+    }
+
+
+def is_refused(cluster, pod):
+    events = cluster.request("GET", "/apis/events.k8s.io/v1/namespaces/default/events")["items"]
+    found = {(e["regarding"]["name"], e.get("reportingController"), e["type"]) for e in events}
+    return (pod, "sharingaffinity.dev/operator", "Warning") in found
