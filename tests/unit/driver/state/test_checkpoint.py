@@ -11,10 +11,22 @@ from harness.driver_objects import claim, share, state
 
 from affinity_driver.disk import Disk
 from affinity_driver.state.checkpoint import CheckpointError, CheckpointFile, decode, encode
-from affinity_driver.state.prepared import Phase
+from affinity_driver.state.prepared import NodeState, Phase, PreparedClaim, Share
+
+FROZEN = Path(__file__).parents[3] / "compatibility/stored/0aa2d0b/checkpoint.json"
 
 
 class TestCheckpoint:
+    def test_a_file_of_the_first_version(self):
+        used = Share("nic/fast", "node-a", "eth1", "s1", {"subnet": "süd"}, {"mtu": 9000}, {"slots": "2"})
+        watched = Share("nic", "node-a", "eth2", None, {}, {}, admin=True)
+        claims = {
+            "u1": PreparedClaim("u1", "team", "web", Phase.COMPLETED, (used,)),
+            "u2": PreparedClaim("u2", "ops", "watch", Phase.STARTED, (watched,)),
+        }
+        assert decode(FROZEN.read_bytes()) == NodeState("boot-1", claims)
+        assert encode(NodeState("boot-1", claims)) == FROZEN.read_bytes()  # for a driver that is rolled back
+
     def test_round_trip(self) -> None:
         full = state(claim("1", share(), share(device="eth2", share_id=None)), claim("2", share(admin=True)))
         assert decode(encode(full)) == full

@@ -1,0 +1,124 @@
+"""Stored data opens whole. Each folder of `stored` was written by the commit of its name: never edit it."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from harness.commands import Cli
+
+from affinity_driver import cli
+from affinity_driver.cdi import CdiDirectory
+from affinity_driver.disk import Disk
+from affinity_driver.state import checkpoint
+from sharing_affinity.api import Record, RecordedResult, parse_affinity_driver, parse_claim, record, rollout
+
+STORED = Path(__file__).parent / "stored"
+DRIVER = "nic.sharingaffinity.dev"
+
+
+def load(name):
+    return json.loads((STORED / name).read_bytes())
+
+
+def part_of(new, old):
+    """``new`` without the fields that ``old`` lacks."""
+    if isinstance(old, dict):
+        return {key: part_of(new[key], old[key]) for key in old}
+    return [part_of(*pair) for pair in zip(new, old, strict=True)] if isinstance(old, list) else new
+
+
+@pytest.mark.parametrize(("commit", "files"), [("0aa2d0b", 1), ("c90b21c", 3)])
+def test_cdi_files_have_the_completed_claims_of_the_checkpoint(commit, files):
+    claims = checkpoint.decode((STORED / commit / "checkpoint.json").read_bytes()).claims
+    cdi = CdiDirectory(STORED / commit, DRIVER, "nic", Disk())
+    recovered = cdi.recover()
+    assert len(recovered) == files
+    assert recovered == {uid: claim for uid, claim in claims.items() if claim.phase == "Completed"}
+    for uid, claim in recovered.items():
+        spec = load(cdi.file(uid))
+        assert cdi.device_id(uid, claim.shares[0]) == f"{spec['kind']}={spec['devices'][0]['name']}"
+
+
+def test_status_shows_the_checkpoint(tmp_path, capsys):
+    shutil.copytree(STORED / "c90b21c", tmp_path / "plugins" / DRIVER)
+    assert cli.main(["status", f"--kubelet-root-dir={tmp_path}", "-o", "json"]) == 0
+    holder = {
+        "namespace": "default",
+        "claim": "old-b-nic-lxgn9",
+        "uid": "d93be0de-1f9e-46e8-98f1-b23d5c62e4a9",
+        "request": "nic",
+        "shareID": "9f47969c-dfcc-46c3-ba6e-cdc9b14ea3ac",
+        "keys": {"subnet": "b"},
+        "adminAccess": False,
+        "phase": "Completed",
+    }
+    wanted = {
+        "bootID": "e5b61dcf-7725-4d04-8cdb-7e396e0127a7",
+        "devices": {"eth1": [{"claim": "old-a1-nic-nvwcd"}, {"claim": "old-a2-nic-tnrgz"}], "eth2": [holder]},
+        "hardware": {"eth1": {"lock": {"subnet": "a"}, "programmed": {}, "fault": ""}},
+    }
+    assert part_of(json.loads(capsys.readouterr().out), wanted) == wanted
+
+
+def test_claim_records():
+    results = (
+        RecordedResult(
+            "nic/fast", "nic.example.com", "node-a", "eth1", "s1", (("pkey", "7"), ("subnet", "süd"))
+        ),
+        RecordedResult("admin", "nic.example.com", "node-a", "eth2", "", ()),
+    )
+    text = (STORED / "476c0ca/record.json").read_text("utf-8")
+    assert record.decode(text) == Record("a1", "2026-01-02T03:04:05Z", results)
+
+    share = "4a5f365c-96ad-4ee2-8671-cd6ef424d53d"
+    result = RecordedResult("nic", DRIVER, "node-a", "eth1", share, (("subnet", "a"),))
+    claim = parse_claim(load("c90b21c/claims.json")["items"][0])
+    assert claim.record == Record("a353097ecd67440680a27b7df40491b1", "2026-12-24T23:24:02Z", (result,))
+
+
+def test_extractors_annotations():
+    first = rollout.decode((STORED / "a267625/extractors.json").read_text())
+    assert {e.name: e.expression for e in first.extractors} == {
+        "pkey": "object.pkey",
+        "subnet": "object.subnet",
+    }
+    assert not first.hold
+
+    item = load("c90b21c/crs.json")["items"][1]
+    held = rollout.rolled_out([item])
+    assert [extractor.as_json() for extractor in held.extractors] == item["spec"]["sharingAffinity"]
+    assert held.hold
+
+
+def test_slices_and_claims_give_the_same_locks(tmp_path, capsys):
+    files = [f"-f{STORED}/c90b21c/{name}.json" for name in ("crs", "claims")]
+    before = load("c90b21c/locks.json")
+    assert part_of(Cli(tmp_path, capsys).answer("locks", *files), before) == before
+
+
+def test_affinity_driver():
+    driver = parse_affinity_driver(load("c6aebd8/driver.json"))
+    assert (driver.meta.name, driver.unsupported) == ("nic.example.com", ())
+    assert [extractor.as_json() for extractor in driver.extractors] == [
+        {
+            "name": "subnet",
+            "apiGroup": "nic.example.com",
+            "kind": "NICConfig",
+            "expression": "parameters.subnet",
+        },
+        {"name": "vlan", "expression": 'has(object.vlan) ? object.vlan : ""'},
+    ]
+
+
+@pytest.mark.parametrize(
+    "old", [*load("c90b21c/crs.json")["items"][:4], load("c6aebd8/driver.json")], ids=lambda old: old["kind"]
+)
+def test_the_api_server_keeps_every_field(control_plane, old):
+    path, name = f"/apis/{old['apiVersion']}/{old['kind'].lower()}s", f"stored-{old['metadata']['name']}"
+    made = control_plane.request("POST", path, {**old, "metadata": {"name": name}})
+    try:
+        stored = control_plane.request("PUT", f"{path}/{name}/status", {**made, "status": old["status"]})
+        assert (stored["spec"], stored["status"]) == (old["spec"], old["status"])
+    finally:
+        control_plane.request("DELETE", f"{path}/{name}")
