@@ -9,10 +9,10 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
+from compatibility import schemas
 
 from sharing_affinity.cli import main
 
-SCHEMAS = Path(__file__).parents[2] / "docs" / "schemas"
 JSON = dict[str, Any]
 
 
@@ -40,5 +40,5 @@ class Cli:
         found, out, err = self.run(command, *argv, "-o", "json")
         assert (found, err) == (code, "")
         content: JSON = json.loads(out)
-        jsonschema.validate(content, json.loads((SCHEMAS / f"{command}.schema.json").read_text()))
+        jsonschema.validate(content, schemas.closed(command))
         return content

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 import jsonschema
+from compatibility import schemas
 
-from harness.commands import SCHEMAS
 from harness.operator import command
 
 
@@ -27,6 +27,6 @@ def explain(kubeconfig, namespace, pod, *flags):
     run = command(kubeconfig, "explain", "pod", pod, "-n", namespace, "-o", "json", *flags)
     assert run.stdout, run.stderr
     content = json.loads(run.stdout)
-    jsonschema.validate(content, json.loads((SCHEMAS / "explain.schema.json").read_text()))
+    jsonschema.validate(content, schemas.closed("explain"))
     causes = {entry["cause"] for entry in (content["finding"], *content["nodes"]) if entry}
     return run.returncode, content["reason"], causes

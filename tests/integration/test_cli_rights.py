@@ -15,6 +15,7 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
+from compatibility import schemas
 from harness import operator
 from harness.nic import allocate
 from harness.operator import FINALIZER, MERGE, RBAC, Site, eventually
@@ -23,7 +24,6 @@ from e2e.cluster import Cluster
 
 pytestmark = pytest.mark.integration
 
-SCHEMAS = Path(__file__).parents[2] / "docs" / "schemas"
 Json = dict[str, Any]
 
 
@@ -87,7 +87,7 @@ def read(name: str, kubeconfig: Path, *argv: str, code: int = 0) -> Json:
     found = command(name, kubeconfig, *argv, "-o", "json")
     assert found[0] == code, found
     content: Json = json.loads(found[1])
-    jsonschema.validate(content, json.loads((SCHEMAS / f"{name}.schema.json").read_text()))
+    jsonschema.validate(content, schemas.closed(name))
     assert all(entry["means"] in found[2] for entry in content["unseen"])
     return content
 
@@ -222,7 +222,7 @@ def test_watch_prints_a_line_for_every_change(story: Story) -> None:
         story.let_go(story.namespace, "new")
         content = json.loads(lines.get(timeout=30))
         assert devices(story, content)["eth2"] is None
-        jsonschema.validate(content, json.loads((SCHEMAS / "locks.schema.json").read_text()))
+        jsonschema.validate(content, schemas.closed("locks"))
     finally:
         process.terminate()
         process.wait(10)

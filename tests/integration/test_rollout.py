@@ -16,8 +16,9 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
+from compatibility import schemas
 from harness.nic import METADATA, RunningDriver, allocate, complete, driver_options, pool_objects, running
-from harness.operator import MERGE, ROOT, Process, Site, eventually
+from harness.operator import MERGE, Process, Site, eventually
 
 from affinity_driver.profiles import ProfileOptions
 from e2e.cluster import wait_for
@@ -29,7 +30,7 @@ OLD = 'has(object.subnetID) ? object.subnetID : ""'
 SUBNET = 'has(object.subnet) ? object.subnet : ""'
 BOTH = 'has(object.subnet) ? object.subnet : has(object.subnetID) ? object.subnetID : ""'
 PKEY = 'has(object.pkey) ? object.pkey : ""'
-SCHEMA = json.loads((ROOT / "docs/schemas/extractors.schema.json").read_text())
+SCHEMA = schemas.closed("extractors")
 FLAGS = ("--fence-settle", "1")
 V1 = "nic.sharingaffinity.dev/v1"
 V1BETA1 = "nic.sharingaffinity.dev/v1beta1"

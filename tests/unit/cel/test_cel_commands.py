@@ -11,6 +11,7 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
+from compatibility import schemas
 from harness import objects as o
 
 from sharing_affinity.cli import main
@@ -41,12 +42,9 @@ DEVICES: dict[str, Any] = {
 }
 
 
-SCHEMAS = Path(__file__).parents[3] / "docs" / "schemas"
-
-
 def published(name: str, content: Any) -> Any:
     """The content, which fits the published schema."""
-    jsonschema.validate(content, json.loads((SCHEMAS / f"{name}.schema.json").read_text()))
+    jsonschema.validate(content, schemas.closed(name))
     return content
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import jsonschema
 import pytest
+from compatibility import schemas
 from harness import objects as o
 from harness.commands import Cli
 
@@ -171,7 +172,7 @@ def test_eval_has_a_row_for_each_request_of_claims_and_templates(cli: Cli) -> No
     assert [(row[0], row[3]) for row in rows[1:]] == [
         ("subnet-x", "subnet=subnet-x"), ("subnet-y", "subnet=subnet-y"), ("none", "-"),
     ]  # fmt: skip
-    schema = json.loads((ROOT / "docs/schemas/eval.schema.json").read_text())
+    schema = schemas.closed("eval")
     for line in cli.run("eval", "-f", NIC, "--object", NIC, "-o", "json")[1].splitlines():
         jsonschema.validate(json.loads(line), schema)
 
