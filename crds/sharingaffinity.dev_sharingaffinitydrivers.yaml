@@ -105,7 +105,7 @@ spec:
                           CEL over `parameters`, the parameters of one opaque configuration of this group and kind. It
                           returns the value of the key as a string, or "" if the configuration does not set the key.
                           Any error counts as a mistake of this object and stops allocation of the pod. `object` is the
-                          older name of `parameters`.
+                          other name of `parameters`.
                         type: string
                         minLength: 1
                         maxLength: 10240

@@ -25,7 +25,7 @@ examples:
   sharing-affinity eval -f slice.yaml --object config.yaml   one config
   sharing-affinity eval -e parameters.subnet --object config.yaml
 
-An expression reads the config as "parameters" or, in the older form, "object".
+An expression reads the config as "parameters", or by its other name, "object".
 
 With --stdin, each line is {"id", "expression", "object"}. Each answer, in the
 same order, is {"id", "value"} or {"id", "error": {"kind", "message"}}, where

@@ -12,13 +12,12 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
-from sharing_affinity.deprecated.modules import moved_names
+from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 
 if TYPE_CHECKING:
     from sharing_affinity.runtime.kube.client import Client
 
 
-__getattr__ = moved_names(__name__)
 KINDS = ("pod", "pods", "po")
 _WORKLOADS = {
     "deploy", "deployment", "rs", "replicaset", "sts", "statefulset", "ds", "daemonset", "job", "cronjob",
@@ -159,3 +158,6 @@ def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[st
         return _access.ask(parsed_args, names)
     except CommandError:
         return []
+
+
+_OLD_NAMES.serve(__name__)

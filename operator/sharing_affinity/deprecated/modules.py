@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 import warnings
-from collections.abc import Callable
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -71,18 +70,6 @@ MOVED: Final = {
     "runtime.writer": "runtime.writes.writer",
 }
 """Each module that is gone, and the modules that have its names now."""
-GAVE_AWAY: Final = {
-    "cli.explain": {"inspection.explanation": "explanation", "cli._printing.explanations": "ranges"},
-    "engine.placement": {
-        "engine.placement.placer": "Placer DETAIL MANY_NODES MAX_ALL_STEPS MAX_COMPARED MAX_ORDINARY "
-        "MAX_STEPS ORDINARY_DELAY REPAIR_DELAY"
-    },
-    "runtime.reporting": {
-        "runtime.reporting.reporter": "Reporting Shown Views Wanted BUSY_VIEWS FIGURES LISTED_CLAIMS "
-        "UNTOLD VIEWS"
-    },
-}
-"""Each module that is still there, and the names that it gave to others."""
 
 
 class MovedModules:
@@ -105,17 +92,3 @@ class MovedModules:
         for successor in successors:
             for name, value in vars(import_module(successor)).items():
                 vars(module).setdefault(name, value)
-
-
-def moved_names(module: str) -> Callable[[str], object]:
-    """Return the ``__getattr__`` for a module of `GAVE_AWAY`."""
-
-    def forward(name: str) -> object:
-        for successor, names in GAVE_AWAY[module.removeprefix(_PACKAGE)].items():
-            if name in names.split():
-                message = f"{module}.{name} is deprecated; use {_PACKAGE}{successor}.{name}"
-                warnings.warn(message, DeprecationWarning, stacklevel=2)
-                return getattr(import_module(_PACKAGE + successor), name)
-        raise AttributeError(f"module {module!r} has no attribute {name!r}")
-
-    return forward

@@ -1,4 +1,4 @@
-"""Where the names of c90b21c are today. `modules` has the modules that moved as a whole."""
+"""Where released names are today. `modules` has the modules that moved as a whole."""
 
 import importlib
 import sys
@@ -19,6 +19,7 @@ _TABLE = {
         ".api.keys": "key_map",
         ".api.taints": "Taint Toleration",
     },
+    ".cli.explain": {".inspection.explanation": "explanation", ".cli._printing.explanations": "ranges"},
     ".engine": {".engine.types": "DeviceVerdict Diagnosis Event NodeVerdict"},
     ".engine.auditing": {".engine.audit": "STEP audit misplaced rebuild"},
     ".engine.deciding": {
@@ -30,6 +31,10 @@ _TABLE = {
         ".engine.state.device_index": "Signature AT_ONCE TooManySignatures signature Matches",
     },
     ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
+    ".engine.placement": {
+        ".engine.placement.placer": "Placer DETAIL MANY_NODES MAX_ALL_STEPS MAX_COMPARED MAX_ORDINARY "
+        "MAX_STEPS ORDINARY_DELAY REPAIR_DELAY"
+    },
     ".engine.published": {".engine.state.pool_cache": "Refreshed"},
     ".engine.releasing": {".engine.releases": "is_own"},
     ".engine.setbacks": {".engine.queue.node_backoff": "Exclusion"},
@@ -38,6 +43,11 @@ _TABLE = {
         ".engine.state.cluster_state": "World=ClusterState",
         ".engine.state.assumptions": "ClaimKey Assumption",
     },
+    ".runtime.reporting": {
+        ".runtime.reporting.reporter": "Reporting Shown Views Wanted BUSY_VIEWS FIGURES LISTED_CLAIMS "
+        "UNTOLD VIEWS"
+    },
+    ".runtime.settings": {".api.gates": "GATES parse_gates"},
 }
 _SUCCESSORS = {"KeysOf": ".allocator.Problem.keys", ".deprecated.builder": ".engine.Engine.decide"}
 NAMES = Names("sharing_affinity", _TABLE, _SUCCESSORS)

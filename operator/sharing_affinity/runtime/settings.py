@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.leader.lease import Timing
 
@@ -42,3 +43,6 @@ class Settings:
     drain: float = 5.0
     #: For tests: an audit difference ends the process.
     strict_audit: bool = False
+
+
+_OLD_NAMES.serve(__name__)

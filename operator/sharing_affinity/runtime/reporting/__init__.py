@@ -1,5 +1,5 @@
 """The writes for people: Events, conditions, views and metrics. No decision depends on them."""
 
-from sharing_affinity.deprecated.modules import moved_names
+from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 
-__getattr__ = moved_names(__name__)
+_OLD_NAMES.serve(__name__)

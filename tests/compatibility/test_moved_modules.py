@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from sharing_affinity.deprecated.modules import GAVE_AWAY, MOVED
+from sharing_affinity.deprecated.modules import MOVED
 
 
 def load(name):
@@ -23,15 +23,6 @@ def test_old_path_warns_the_importer_and_has_all_that_its_successors_define(old)
         for name, value in vars(successor).items():
             if not name.startswith("_") and getattr(value, "__module__", "") == successor.__name__:
                 assert getattr(module, name) is value
-
-
-@pytest.mark.parametrize("old", GAVE_AWAY)
-def test_module_forwards_the_names_that_it_gave_away(old):
-    for successor, names in GAVE_AWAY[old].items():
-        for name in names.split():
-            with pytest.warns(DeprecationWarning, match=f"use sharing_affinity.{successor}.{name}"):
-                assert getattr(load(old), name) is getattr(load(successor), name)
-    assert not hasattr(load(old), "never_there")
 
 
 def test_path_that_never_existed_is_not_found():
