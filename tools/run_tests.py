@@ -29,7 +29,7 @@ LINT = {
     "ruff check": ["-m", "ruff", "check", "--quiet", "."],
     "ruff format": ["-m", "ruff", "format", "--check", "--quiet", "."],
     "mypy": ["-m", "mypy"],
-    "layers": ["-c", "from importlinter.cli import lint_imports_command as run; run()"],
+    "layers": ["-c", "from importlinter.cli import lint_imports_command as run; run()", "--no-logo"],
 }
 
 
