@@ -18,7 +18,6 @@ from tools import uv
 VENV = uv.ROOT / ".venv"
 PARTS = {
     "cli": ("--group=backend",),
-    "tests": ("--all-extras", "--group=dev"),
     "all": ("--all-extras", "--group=dev", "--group=docs"),
 }
 
