@@ -105,13 +105,13 @@ def test_uv_on_path_is_used_if_its_version_fits(clone, version, used):
 def test_locking_ignores_the_mirror_but_not_the_proxy_or_the_authority(clone, monkeypatch):
     put_on_path(
         clone,
-        "echo uv 1.2.3; echo $UV_INDEX_URL $UV_FIND_LINKS $HTTPS_PROXY $SSL_CERT_FILE >seen",
+        'echo uv 1.2.3; echo $UV_INDEX_URL $UV_FIND_LINKS $HTTPS_PROXY $SSL_CERT_FILE >"$0.log"',
     )
     monkeypatch.delenv("HTTPS_PROXY", raising=False)
     for name, value in {"PIP_FIND_LINKS": str(clone), "PIP_PROXY": "proxy", "PIP_CERT": "ca.pem"}.items():
         monkeypatch.setenv(name, value)
     uv.lock()
-    assert (clone / "seen").read_text() == "proxy ca.pem\n"
+    assert (clone / "bin/uv.log").read_text() == "proxy ca.pem\n"
 
 
 def test_packages_come_from_the_mirror_and_must_match_their_hash(mirror):
