@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import importlib
+import os
 import pkgutil
 import sys
 from pathlib import Path
 
-from e2e import interrupts
+from e2e import interrupts, recipe
 
 
 def main(argv: list[str]) -> int:
@@ -20,6 +21,8 @@ def main(argv: list[str]) -> int:
             doc = importlib.import_module(f"bench.{name}").__doc__ or ""
             print(f"{name:12} {doc.strip().splitlines()[0]}")
         return 0 if not argv else 2
+    # The product is compared with kube-scheduler and upstream's libraries, which must run at full speed.
+    os.environ[recipe.OPTIMISED] = "1"
     interrupts.end_in_order()
     try:
         return int(importlib.import_module(f"bench.{argv[0]}").main(argv[1:]))

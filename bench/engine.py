@@ -13,6 +13,7 @@ from __future__ import annotations
 import argparse
 import gc
 import json
+import os
 import random
 import resource
 import statistics
@@ -26,6 +27,7 @@ from typing import Any
 
 from harness import objects, oracle
 
+from e2e import recipe
 from sharing_affinity.api import record as records
 from sharing_affinity.engine import Applied, Engine, Options, Placed
 
@@ -255,4 +257,5 @@ def main(argv: Sequence[str]) -> int:
 
 
 if __name__ == "__main__":
+    os.environ[recipe.OPTIMISED] = "1"
     sys.exit(main(sys.argv[1:]))

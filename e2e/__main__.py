@@ -93,6 +93,9 @@ def _up(args: argparse.Namespace) -> int:
         feature_gates=args.feature_gates,
         runtime_config=args.runtime_config,
     )
+    if args.backend == "local" and options.nodes and not probe.missing():
+        paths.cluster_dir(args.name)  # refuses a bad name before the build
+        build.ensure(versions.kubernetes(args.kubernetes), versions.NODE_PROGRAMS[args.kubernetes])
     try:
         cluster = backends.up(args.backend, options)
     except local.NodesImpossibleError as error:

@@ -1,8 +1,8 @@
 """Real Kubernetes, containerd and CNI binaries from pinned Go modules, built once into the per-user cache.
 
 A component's folder in the cache is named after its version, architecture and a hash of all that goes into
-it (go.mod, go.sum, linker stamps), and appears by one rename: what is there is complete. All binaries of a
-module are built by one `go build`, which compiles what they share once.
+it (go.mod, go.sum, flags). The folder, and each program that is added later, appears by one rename: what is
+there is complete.
 """
 
 import hashlib
@@ -15,7 +15,7 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from e2e import paths, toolchain, versions
+from e2e import paths, recipe, toolchain, versions
 from e2e.errors import ClusterError
 from e2e.locking import exclusive
 from e2e.versions import Component
@@ -32,18 +32,26 @@ def output_dir(component: Component) -> Path:
     digest.update(json.dumps([component.stamps, component.rename]).encode())
     if component.tags:
         digest.update(json.dumps(component.tags).encode())
+    digest.update("".join(recipe.compiler_flags()).encode())
     name = f"{component.name}-{component.version}-{versions.go_architecture()}-{digest.hexdigest()[:12]}"
     return paths.cache_dir() / "bin" / name
+
+
+def is_built(component: Component) -> bool:
+    """Check whether the cache has the component's programs."""
+    folder = output_dir(component)
+    return folder.is_dir() and all((folder / name).exists() for name in component.programs)
 
 
 def ensure(*components: Component) -> list[Path]:
     """Build missing components. Returns their folders in the given order."""
     for component in components:
-        if not output_dir(component).is_dir():
+        ensure(*component.needs)
+        if not is_built(component):
             # Programs of ours are small, and do not wait for the others, which take minutes.
             lock = component.name if component.sources else "build"
             with exclusive(paths.cache_dir() / f"{lock}.lock", "another build is running"):
-                if not output_dir(component).is_dir():
+                if not is_built(component):
                     _build(component)
     return [output_dir(component) for component in components]
 
@@ -66,12 +74,18 @@ def _build(component: Component) -> None:
         total = _count_packages(go, component, environment, packages)
         flags = " ".join(["-s", "-w", *(f"-X {name}={value}" for name, value in component.stamps)])
         command = [str(go), "build", "-v", "-ldflags", flags, "-tags", ",".join(component.tags)]
-        command += ["-o", f"{partial}{os.sep}", *packages]
+        jobs, heap = recipe.share(*recipe.machine())
+        environment = {"GOGC": "off", "GOMEMLIMIT": str(heap), **environment}
+        command += [f"-p={jobs}", *recipe.compiler_flags(), "-o", f"{partial}{os.sep}", *packages]
         _run(command, component.module, environment, Progress(title, total))
         for old, new in component.rename:
             if (partial / old).exists():
                 (partial / old).rename(partial / new)
-        partial.rename(target)
+        if target.is_dir():
+            for program in partial.iterdir():
+                program.rename(target / program.name)
+        else:
+            partial.rename(target)
     finally:
         shutil.rmtree(partial, ignore_errors=True)
 
@@ -80,7 +94,9 @@ def _tools(go: Path, component: Component, environment: Mapping[str, str]) -> li
     if component.sources:
         return ["."]
     text = _output([str(go), "mod", "edit", "-json"], component.module, environment)
-    return [tool["Path"] for tool in json.loads(text)["Tool"]]
+    tools = [tool["Path"] for tool in json.loads(text)["Tool"]]
+    named = {dict(component.rename).get(Path(tool).name, Path(tool).name): tool for tool in tools}
+    return [named[name] for name in component.programs] or tools
 
 
 def _count_packages(

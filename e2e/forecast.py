@@ -6,19 +6,30 @@ import os
 import subprocess
 import sys
 
-from e2e import build, versions
+from e2e import build, recipe, versions
 from e2e.errors import ClusterError
 
+#: CPU minutes with empty caches; README.md in this folder has the measurement.
+CONTROL_PLANE_MINUTES, NODES_MINUTES = 14, 3
+DOWNLOAD_MINUTES = 2
 
-def forecast(choice: str, cores: int) -> str:
+
+def forecast(choice: str, cores: int, root: bool) -> str:
     """Describe what the demo has to build for this choice of a cluster."""
     if choice == "kind" or (choice == "auto" and _docker_answers()):
         return "Kubernetes is not compiled: the demo uses kind. The first run downloads its node image."
     if choice not in ("auto", "local", "control-plane"):
         return ""
-    if build.output_dir(versions.kubernetes(versions.DEFAULT_MINOR)).is_dir():
+    minutes = 0 if build.is_built(versions.kubernetes(versions.DEFAULT_MINOR)) else CONTROL_PLANE_MINUTES
+    nodes = (versions.NODE_PROGRAMS[versions.DEFAULT_MINOR], versions.CONTAINERD, versions.CNI)
+    if root and choice != "control-plane" and not all(map(build.is_built, nodes)):
+        minutes += NODES_MINUTES
+    if not minutes:
         return "Kubernetes is compiled already."
-    return f"The first run compiles Kubernetes: about {math.ceil(24 / cores)} minutes."
+    return (
+        f"The first run compiles Kubernetes: about {math.ceil(minutes / cores) + DOWNLOAD_MINUTES} minutes "
+        "on this machine. Later runs use the cache.\nFor a result without a build: make try"
+    )
 
 
 def _docker_answers() -> bool:
@@ -30,4 +41,5 @@ def _docker_answers() -> bool:
 
 if __name__ == "__main__":
     with contextlib.suppress(ClusterError, OSError):  # the demo reports these itself
-        print(forecast(sys.argv[1], os.cpu_count() or 1))
+        jobs, _ = recipe.share(*recipe.machine())
+        print(forecast(sys.argv[1], jobs, root=os.geteuid() == 0))

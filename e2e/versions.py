@@ -6,7 +6,7 @@
 
 import platform
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from e2e.errors import ClusterError
@@ -22,7 +22,8 @@ class Component:
 
     `rename` maps a package's last path element to a better file name; `stamps` are linker `-X` definitions;
     `sources` are files of a module that is ours, whose own main package is built instead of tools; `tags`
-    are build constraints.
+    are build constraints. `programs` selects tools by file name; components that differ only in that share a
+    folder. `needs` are built with this component.
     """
 
     name: str
@@ -32,6 +33,8 @@ class Component:
     rename: tuple[tuple[str, str], ...] = ()
     sources: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
+    programs: tuple[str, ...] = ()
+    needs: tuple["Component", ...] = ()
 
 
 def _kubernetes(version: str) -> Component:
@@ -50,15 +53,25 @@ def _kubernetes(version: str) -> Component:
     # its release.
     renamed = (("server", "etcd"), ("v3", "etcd"))
     module = GO_MODULES / f"k8s-{major}.{minor}"
-    return Component(f"kubernetes-{major}.{minor}", module, version, tuple(stamps), renamed)
+    programs = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl")
+    return Component(
+        f"kubernetes-{major}.{minor}", module, version, tuple(stamps), renamed, programs=programs
+    )
 
 
 KUBERNETES = {"1.37": _kubernetes("1.37.2"), "1.36": _kubernetes("1.36.3")}
+# Only real nodes need these. test-driver is upstream's DRA driver for tests.
+NODE_PROGRAMS = {
+    "1.37": replace(KUBERNETES["1.37"], programs=("kubelet", "kube-proxy", "test-driver")),
+    "1.36": replace(KUBERNETES["1.36"], programs=("kubelet", "kube-proxy")),
+}
 CONTAINERD = Component(
     "containerd",
     GO_MODULES / "containerd",
     "2.4.2",
     stamps=(("github.com/containerd/containerd/v2/version.Version", "2.4.2"),),
+    tags=("no_btrfs", "no_devmapper", "no_rdt", "no_tracing", "no_zfs"),
+    needs=(NODE_PROGRAMS[DEFAULT_MINOR],),
 )
 CNI = Component("cni", GO_MODULES / "cni", "1.10.0")
 # etcdctl and etcdutl, for tests that restore a backup.
@@ -84,7 +97,7 @@ TEST_PROGRAM = Component("test-program", Path(__file__).parent / "images" / "tes
 
 
 def kubernetes(minor: str) -> Component:
-    """The Kubernetes release built for a minor version ("1.37" or "1.36")."""
+    """The control plane and kubectl of a minor version ("1.37" or "1.36")."""
     try:
         return KUBERNETES[minor]
     except KeyError:

@@ -27,6 +27,7 @@ from e2e import (
     controlplane,
     current,
     debian,
+    forecast,
     hostprograms,
     images,
     kind,
@@ -38,6 +39,7 @@ from e2e import (
     pki,
     probe,
     processes,
+    recipe,
     versions,
 )
 from e2e.cluster import wait_for
@@ -122,6 +124,51 @@ def test_cache_key_changes_with_the_pins(tmp_path: Path) -> None:
     before = build.output_dir(component)
     (tmp_path / "go.sum").write_text("b")
     assert build.output_dir(component) != before
+
+
+def test_benchmarks_get_optimised_binaries_of_their_own(monkeypatch):
+    monkeypatch.delenv(recipe.OPTIMISED, raising=False)
+    code = """if True:
+        import sys, types
+        from bench.__main__ import main
+        from e2e import build, recipe, versions
+        show = lambda _: print(recipe.compiler_flags(), build.output_dir(versions.kubernetes("1.37"))) or 0
+        sys.modules["bench.operator"] = types.SimpleNamespace(main=show)
+        main(["operator"])
+    """
+    flags, folder = subprocess.check_output([sys.executable, "-c", code], cwd=ROOT, text=True).split(" ", 1)
+    assert flags == "[]"
+    assert Path(folder.strip()) != build.output_dir(versions.kubernetes("1.37"))
+
+
+@pytest.mark.parametrize(("cores", "gibibytes", "jobs"), [(2, 24, 2), (16, 8, 4), (16, 64, 16), (4, 2, 1)])
+def test_compilers_share_half_of_the_memory(cores, gibibytes, jobs):
+    found, heap = recipe.share(cores, gibibytes << 30)
+    assert found == jobs
+    assert (jobs + 1) * heap <= gibibytes << 29
+
+
+def test_the_forecast_counts_only_what_is_needed_and_missing(monkeypatch, tmp_path):
+    def minutes(choice, root):
+        found = re.search(r"about (\d+) minutes", forecast.forecast(choice, 2, root))
+        return int(found[1]) if found else 0
+
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setenv("PATH", "")
+    assert minutes("auto", True) > minutes("auto", False) == minutes("control-plane", True) > 0
+    assert minutes("kind", True) == minutes("current", True) == 0
+    plane = versions.kubernetes(versions.DEFAULT_MINOR)
+    build.output_dir(plane).mkdir(parents=True)
+    for name in plane.programs:
+        (build.output_dir(plane) / name).touch()
+    assert minutes("auto", True) > minutes("auto", False) == 0
+    assert not build.is_built(versions.NODE_PROGRAMS[versions.DEFAULT_MINOR])
+
+
+def test_the_forecast_needs_no_packages(tmp_path):
+    command = [sys.executable, "-S", "-m", "e2e.forecast", "local"]
+    said = subprocess.check_output(command, cwd=ROOT, env={"XDG_CACHE_HOME": str(tmp_path)}, text=True)
+    assert "minutes" in said
 
 
 def test_go_of_the_strictest_module_is_needed() -> None:
