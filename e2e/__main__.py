@@ -76,10 +76,10 @@ def _build(args: argparse.Namespace) -> int:
     minors = list(versions.KUBERNETES) if args.kubernetes == "all" else [args.kubernetes]
     components = [versions.kubernetes(minor) for minor in minors]
     if not probe.missing():
-        components += [versions.CONTAINERD, versions.CNI]
+        components += versions.for_nodes(minors[0])
     if args.tools:
         components += versions.TOOLS
-    for folder in build.ensure(*components):
+    for folder in dict.fromkeys(build.ensure(*components)):
         print(folder)
     return 0
 
@@ -93,9 +93,6 @@ def _up(args: argparse.Namespace) -> int:
         feature_gates=args.feature_gates,
         runtime_config=args.runtime_config,
     )
-    if args.backend == "local" and options.nodes and not probe.missing():
-        paths.cluster_dir(args.name)  # refuses a bad name before the build
-        build.ensure(versions.kubernetes(args.kubernetes), versions.NODE_PROGRAMS[args.kubernetes])
     try:
         cluster = backends.up(args.backend, options)
     except local.NodesImpossibleError as error:

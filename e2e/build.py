@@ -46,7 +46,6 @@ def is_built(component: Component) -> bool:
 def ensure(*components: Component) -> list[Path]:
     """Build missing components. Returns their folders in the given order."""
     for component in components:
-        ensure(*component.needs)
         if not is_built(component):
             # Programs of ours are small, and do not wait for the others, which take minutes.
             lock = component.name if component.sources else "build"

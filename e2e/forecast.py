@@ -21,8 +21,7 @@ def forecast(choice: str, cores: int, root: bool) -> str:
     if choice not in ("auto", "local", "control-plane"):
         return ""
     minutes = 0 if build.is_built(versions.kubernetes(versions.DEFAULT_MINOR)) else CONTROL_PLANE_MINUTES
-    nodes = (versions.NODE_PROGRAMS[versions.DEFAULT_MINOR], versions.CONTAINERD, versions.CNI)
-    if root and choice != "control-plane" and not all(map(build.is_built, nodes)):
+    if root and choice != "control-plane" and not all(map(build.is_built, versions.for_nodes())):
         minutes += NODES_MINUTES
     if not minutes:
         return "Kubernetes is compiled already."

@@ -252,7 +252,7 @@ def up(options: Options) -> Cluster:
     (binaries,) = build.ensure(versions.kubernetes(options.kubernetes))
     tools = Tools(())
     if options.nodes:
-        build.ensure(versions.CONTAINERD, versions.CNI)
+        build.ensure(*versions.for_nodes(options.kubernetes))
         archives.test_archive()
         tools = Tools(tuple(hostprograms.search_path()))
     with _alone(options.name):

@@ -23,7 +23,7 @@ class Component:
     `rename` maps a package's last path element to a better file name; `stamps` are linker `-X` definitions;
     `sources` are files of a module that is ours, whose own main package is built instead of tools; `tags`
     are build constraints. `programs` selects tools by file name; components that differ only in that share a
-    folder. `needs` are built with this component.
+    folder.
     """
 
     name: str
@@ -34,7 +34,6 @@ class Component:
     sources: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
     programs: tuple[str, ...] = ()
-    needs: tuple["Component", ...] = ()
 
 
 def _kubernetes(version: str) -> Component:
@@ -71,7 +70,6 @@ CONTAINERD = Component(
     "2.4.2",
     stamps=(("github.com/containerd/containerd/v2/version.Version", "2.4.2"),),
     tags=("no_btrfs", "no_devmapper", "no_rdt", "no_tracing", "no_zfs"),
-    needs=(NODE_PROGRAMS[DEFAULT_MINOR],),
 )
 CNI = Component("cni", GO_MODULES / "cni", "1.10.0")
 # etcdctl and etcdutl, for tests that restore a backup.
@@ -103,6 +101,11 @@ def kubernetes(minor: str) -> Component:
     except KeyError:
         known = ", ".join(KUBERNETES)
         raise ClusterError(f"--kubernetes {minor}: this tool builds {known}") from None
+
+
+def for_nodes(minor: str = DEFAULT_MINOR) -> tuple[Component, ...]:
+    """What real nodes need in addition to the control plane."""
+    return (NODE_PROGRAMS[minor], CONTAINERD, CNI)
 
 
 def go_architecture() -> str:

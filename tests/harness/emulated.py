@@ -48,11 +48,11 @@ def run(folder: Path, repository: Path, command: str, seconds: float) -> str:
     subprocess.run(["git", "clone", "--quiet", f"file://{repository}", str(root / "clone")], check=True)
     # Debian's kubernetes package is too old for the cluster tool, so the operator's wheels come along.
     python = (root / "usr/bin/python3").readlink().name.removeprefix("python")
-    wheels = archives._wheels_layer(repository / archives.IMAGES / archives.OPERATOR.lock, python, "x86_64")
+    wheels = archives._wheels_layer(archives._requirements(archives.OPERATOR, repository), python, "x86_64")
     subprocess.run(["tar", "--extract", "--file=-"], input=wheels, cwd=root, check=True)
     archives.test_archive()
-    parts = (versions.kubernetes(versions.DEFAULT_MINOR), versions.CONTAINERD, versions.CNI)
-    for binaries in build.ensure(*parts, versions.TEST_PROGRAM):
+    parts = (versions.kubernetes(versions.DEFAULT_MINOR), *versions.for_nodes())
+    for binaries in set(build.ensure(*parts, versions.TEST_PROGRAM)):
         cache = root / "root" / ".cache" / paths.PROJECT / "bin"
         shutil.copytree(binaries, cache / binaries.name)
     (root / "run-this").write_text(SCRIPT.format(command=command))
