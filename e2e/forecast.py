@@ -10,8 +10,8 @@ from e2e import build, recipe, versions
 from e2e.errors import ClusterError
 
 #: CPU minutes with empty caches; README.md in this folder has the measurement.
-CONTROL_PLANE_MINUTES, NODES_MINUTES = 14, 3
-DOWNLOAD_MINUTES = 2
+CONTROL_PLANE_MINUTES, NODES_MINUTES = 11, 3
+DOWNLOAD_MINUTES = 2  # an allowance; it depends on the network
 
 
 def forecast(choice: str, cores: int, root: bool) -> str:

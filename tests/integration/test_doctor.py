@@ -71,7 +71,7 @@ def test_a_missing_right(control_plane: Cluster) -> None:
 @pytest.fixture(scope="module")
 def gate_off() -> Iterator[Cluster]:
     """A control plane without the feature gate and without our custom resources."""
-    name = f"pytest-doctor-{os.getpid()}"
+    name = f"pytest-doc-{os.getpid()}"
     cluster = local.up(Options(name=name, nodes=0, feature_gates="DRAConsumableCapacity=false"))
     try:
         yield cluster
