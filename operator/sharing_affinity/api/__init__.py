@@ -18,12 +18,8 @@ from sharing_affinity.api.classes import DeviceConfig as DeviceConfig
 from sharing_affinity.api.classes import parse_class as parse_class
 from sharing_affinity.api.core_objects import Node as Node
 from sharing_affinity.api.core_objects import Pod as Pod
-from sharing_affinity.api.core_objects import Volume as Volume
-from sharing_affinity.api.core_objects import VolumeClaim as VolumeClaim
 from sharing_affinity.api.core_objects import parse_node as parse_node
 from sharing_affinity.api.core_objects import parse_pod as parse_pod
-from sharing_affinity.api.core_objects import parse_volume as parse_volume
-from sharing_affinity.api.core_objects import parse_volume_claim as parse_volume_claim
 from sharing_affinity.api.custom_objects import AffinityDriver as AffinityDriver
 from sharing_affinity.api.custom_objects import MetadataSlice as MetadataSlice
 from sharing_affinity.api.custom_objects import parse_affinity_driver as parse_affinity_driver
@@ -38,6 +34,10 @@ from sharing_affinity.api.record import RecordedResult as RecordedResult
 from sharing_affinity.api.slices import Device as Device
 from sharing_affinity.api.slices import ResourceSlice as ResourceSlice
 from sharing_affinity.api.slices import parse_slice as parse_slice
+from sharing_affinity.api.storage import Volume as Volume
+from sharing_affinity.api.storage import VolumeClaim as VolumeClaim
+from sharing_affinity.api.storage import parse_volume as parse_volume
+from sharing_affinity.api.storage import parse_volume_claim as parse_volume_claim
 from sharing_affinity.api.taints import TaintRule as TaintRule
 from sharing_affinity.api.taints import fence_of as fence_of
 from sharing_affinity.api.taints import parse_taint_rule as parse_taint_rule

@@ -1,4 +1,4 @@
-"""Views of pods, nodes, volumes and their claims.
+"""Views of pods and nodes.
 
 Resource amounts are those of kube-scheduler: cpu in thousandths, everything else in whole units, both rounded
 up.
@@ -9,18 +9,27 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import Final
 from zlib import crc32
 
 from sharing_affinity.api import names
+from sharing_affinity.api.affinity import (
+    NO_PREFERENCES,
+    PodAffinityTerm,
+    Preferences,
+    Spread,
+    read_preferences,
+    read_required_terms,
+    read_spread,
+)
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.selectors import (
-    LabelSelector,
     NodeSelector,
-    read_label_selector,
     read_node_selector,
 )
+from sharing_affinity.api.storage import NO_STORAGE, PodStorage, read_pod_storage
 
 Amounts = Mapping[str, int]
 """Resource name to amount: cpu in thousandths, others in units."""
@@ -66,6 +75,8 @@ class Node:
     taints: tuple[NodeTaint, ...]
     unschedulable: bool
     allocatable: Amounts
+    features: frozenset[str] = frozenset()
+    """The features that the kubelet declares."""
 
     @property
     def name(self) -> str:
@@ -96,29 +107,6 @@ class HostPort:
         wild = "0.0.0.0"
         same_ip = self.ip == other.ip or wild in (self.ip, other.ip)
         return self.port == other.port and self.protocol == other.protocol and same_ip
-
-
-@dataclass(frozen=True, slots=True)
-class PodAffinityTerm:
-    """A required term of inter-pod affinity or anti-affinity. Without ``namespaces`` and selector, the term
-    is for the pod's own namespace."""
-
-    selector: LabelSelector | None
-    topology_key: str
-    namespaces: tuple[str, ...]
-    all_namespaces: bool
-    namespace_labels: bool
-
-
-@dataclass(frozen=True, slots=True)
-class Spread:
-    """A DoNotSchedule topology spread constraint. ``by_affinity`` and ``by_taints`` say which nodes count."""
-
-    max_skew: int
-    topology_key: str
-    selector: LabelSelector | None
-    by_affinity: bool
-    by_taints: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,6 +145,16 @@ class Pod:
     """Whether a scheduler has bound the pod. False if the pod was created with a node name."""
     refusal: Refusal | None
     unsupported: tuple[str, ...] = ()
+    preferences: Preferences = NO_PREFERENCES
+    storage: PodStorage = NO_STORAGE
+    features: frozenset[str] = frozenset()
+    """The features that the node has to declare."""
+    scored_requests: tuple[int, int] = (100, 200 << 20)
+    """CPU and memory for scores, where a container without a request counts as 100m and 200 MiB."""
+    owner: str = ""
+    """Kind and name of the ReplicaSet, StatefulSet or ReplicationController that controls the pod."""
+    started: str = ""
+    """The startTime as text, which can be sorted."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -165,22 +163,6 @@ class Pod:
     @property
     def finished(self) -> bool:
         return self.phase in ("Succeeded", "Failed")
-
-
-@dataclass(frozen=True, slots=True)
-class Volume:
-    """A PersistentVolume and the nodes that can use it."""
-
-    meta: ObjectMeta
-    node_affinity: NodeSelector | None
-
-
-@dataclass(frozen=True, slots=True)
-class VolumeClaim:
-    """A PersistentVolumeClaim and its volume, if bound."""
-
-    meta: ObjectMeta
-    volume: str
 
 
 def parse_node(raw: object) -> Node:
@@ -213,9 +195,10 @@ def parse_pod(raw: object) -> Pod:
     required = affinity.obj("nodeAffinity").maybe("requiredDuringSchedulingIgnoredDuringExecution")
     unsupported: list[str] = []
     scheduled, refusal = _scheduling(status)
+    labels, scored = metadata.text_map("labels"), pod_requests(spec, _UNSTATED)
     return Pod(
         meta=read_meta(root),
-        labels=metadata.text_map("labels"),
+        labels=labels,
         node_name=sys.intern(spec.text("nodeName")),
         nominated_node=status.text("nominatedNodeName"),
         scheduler=sys.intern(spec.text("schedulerName") or names.DEFAULT_SCHEDULER),
@@ -231,19 +214,9 @@ def parse_pod(raw: object) -> Pod:
         ),
         requests=pod_requests(spec),
         host_ports=_host_ports(spec),
-        pod_affinity=_affinity_terms(affinity.obj("podAffinity")),
-        pod_anti_affinity=_affinity_terms(affinity.obj("podAntiAffinity")),
-        spread=tuple(
-            Spread(
-                r.integer("maxSkew", 1),
-                r.text("topologyKey"),
-                _maybe_selector(r, "labelSelector"),
-                by_affinity=r.text("nodeAffinityPolicy") != "Ignore",
-                by_taints=r.text("nodeTaintsPolicy") == "Honor",
-            )
-            for r in spec.each("topologySpreadConstraints")
-            if r.text("whenUnsatisfiable") == "DoNotSchedule"
-        ),
+        pod_affinity=read_required_terms(affinity.obj("podAffinity"), labels),
+        pod_anti_affinity=read_required_terms(affinity.obj("podAntiAffinity"), labels),
+        spread=read_spread(spec, labels, "DoNotSchedule"),
         volumes=tuple(
             r.obj("persistentVolumeClaim").text("claimName")
             for r in spec.each("volumes")
@@ -254,6 +227,11 @@ def parse_pod(raw: object) -> Pod:
         scheduled=scheduled,
         refusal=refusal,
         unsupported=tuple(unsupported),
+        preferences=read_preferences(spec, labels),
+        storage=read_pod_storage(spec),
+        scored_requests=(scored.get("cpu", 0), scored.get("memory", 0)),
+        owner=_owner(metadata),
+        started=status.text("startTime"),
     )
 
 
@@ -306,28 +284,19 @@ def _sidecars(spec: Reader) -> list[Reader]:
     return [r for r in spec.each("initContainers") if r.text("restartPolicy") == "Always"]
 
 
-def _affinity_terms(reader: Reader) -> tuple[PodAffinityTerm, ...]:
-    return reader.many(
-        "requiredDuringSchedulingIgnoredDuringExecution",
-        lambda r: PodAffinityTerm(
-            selector=_maybe_selector(r, "labelSelector"),
-            topology_key=r.text("topologyKey"),
-            namespaces=r.texts("namespaces"),
-            all_namespaces=r.has("namespaceSelector") and not r.obj("namespaceSelector").data,
-            namespace_labels=bool(r.obj("namespaceSelector").data),
-        ),
-    )
+def _owner(metadata: Reader) -> str:
+    for owner in metadata.each("ownerReferences"):
+        if owner.flag("controller") and (owner.text("apiVersion"), owner.text("kind")) in _REPLICATING:
+            return sys.intern(f"{owner.text('kind')}/{owner.text('name')}")
+    return ""
 
 
-def _maybe_selector(reader: Reader, key: str) -> LabelSelector | None:
-    selector = reader.maybe(key)
-    return read_label_selector(selector) if selector is not None else None
-
-
+_REPLICATING: Final = {("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("v1", "ReplicationController")}
+_UNSTATED: Final = {"cpu": 100, "memory": 200 << 20}
 _POD_LEVEL: Final = ("cpu", "memory")
 
 
-def pod_requests(spec: Reader) -> dict[str, int]:
+def pod_requests(spec: Reader, unstated: Amounts = MappingProxyType({})) -> dict[str, int]:
     """The resources of a pod as kube-scheduler counts them: containers and sidecars, or the largest init
     step, plus overhead.
 
@@ -335,11 +304,11 @@ def pod_requests(spec: Reader) -> dict[str, int]:
     """
     total: dict[str, int] = {}
     for container in spec.each("containers"):
-        _add(total, _container(container))
+        _add(total, {**unstated, **_container(container)})
     sidecars: dict[str, int] = {}
     peak: dict[str, int] = {}
     for container in spec.each("initContainers"):
-        amounts = _container(container)
+        amounts = {**unstated, **_container(container)}
         if container.text("restartPolicy") == "Always":
             _add(total, amounts)
             _add(sidecars, amounts)
@@ -369,16 +338,3 @@ def _container(reader: Reader) -> dict[str, int]:
 def _add(total: dict[str, int], amounts: Amounts) -> None:
     for name, amount in amounts.items():
         total[name] = total.get(name, 0) + amount
-
-
-def parse_volume(raw: object) -> Volume:
-    """A v1 PersistentVolume. Raises :class:`BadObject`."""
-    root = Reader.document_of(raw, "PersistentVolume")
-    required = root.obj("spec").obj("nodeAffinity").maybe("required")
-    return Volume(read_meta(root), read_node_selector(required) if required is not None else None)
-
-
-def parse_volume_claim(raw: object) -> VolumeClaim:
-    """A v1 PersistentVolumeClaim. Raises :class:`BadObject`."""
-    root = Reader.document_of(raw, "PersistentVolumeClaim")
-    return VolumeClaim(read_meta(root), root.obj("spec").text("volumeName"))

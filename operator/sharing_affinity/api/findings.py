@@ -76,6 +76,22 @@ class Cause(Enum):
         "wait; if it lasts, see the operator's log for what refuses changes of the claim",
         Actor.ADMINISTRATOR,
     )
+    EARLIER_BINDS = (
+        "the pod's affinity or topology spread depends on pods that kube-scheduler has not bound yet",
+        "wait a few seconds",
+        Actor.NOBODY,
+    )
+    MISSING_GROUP = ("PodGroup {group} does not exist", "create it; the pod waits for it", Actor.OWNER)
+    INCOMPLETE_GANG = (
+        "PodGroup {group} needs {needed} pods, and only {ready} can be scheduled",
+        "create the other pods and their claims",
+        Actor.OWNER,
+    )
+    GANG_WITHOUT_ROOM = (
+        "PodGroup {group} needs {needed} pods, and only {fitting} get a node and devices",
+        "wait until other pods end, or add nodes or devices",
+        Actor.NOBODY,
+    )
     NO_LEADER = (
         "no operator leads, so no claim gets a device with sharing affinity",
         "check that the pods of Deployment sharing-affinity-operator run, and read their logs",
@@ -169,8 +185,8 @@ class Cause(Enum):
         Actor.OWNER,
     )
     POD_GROUP = (
-        "the pod belongs to pod group {group}, and pod groups cannot use devices with sharing affinity",
-        "use other devices, or pods without a group",
+        "the pod uses a claim of pod group {group}, and such claims cannot get devices with sharing affinity",
+        "give each pod a claim of its own",
         Actor.OWNER,
     )
     EXTENDED_RESOURCE = (
@@ -309,6 +325,11 @@ class Cause(Enum):
     )
     NODE_TAINT = ("node(s) had untolerated taint(s)", "tolerate the taints, or remove them", Actor.OWNER)
     UNSCHEDULABLE = ("node(s) were unschedulable", "uncordon a node", Actor.ADMINISTRATOR)
+    NODE_FEATURES = (
+        "node(s) didn't match Pod's required features",
+        "upgrade the kubelet of a node with matching devices, or turn the feature on there",
+        Actor.ADMINISTRATOR,
+    )
     VOLUME_AFFINITY = (
         "node(s) had volume node affinity conflict",
         "use a volume that the nodes with matching devices can reach",

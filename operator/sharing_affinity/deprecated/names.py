@@ -19,6 +19,7 @@ _TABLE = {
         ".api.keys": "key_map",
         ".api.taints": "Taint Toleration",
     },
+    ".api.core_objects": {".api.storage": "Volume VolumeClaim parse_volume parse_volume_claim"},
     ".cli.explain": {".inspection.explanation": "explanation", ".cli._printing.explanations": "ranges"},
     ".engine": {".engine.types": "DeviceVerdict Diagnosis Event NodeVerdict"},
     ".engine.auditing": {".engine.audit": "STEP audit misplaced rebuild"},

@@ -12,7 +12,7 @@ from typing import Any
 
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import BadObject, Claim, DeviceClass, Record, parse_allocation
-from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.hints import evaluated
@@ -158,6 +158,8 @@ class Engine:
             passing = decision.reason in (Reason.EXTRACTION_PENDING, Reason.WAITING)
             # A finding about one pod or its claims does not apply to equal pods.
             shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
+            if decision.finding == Cause.EARLIER_BINDS():
+                passing, shared = False, True
             hints = decision.hints | lasting
             parking = Parking(
                 like if shared else pod, hints, decision, decision.retry_at, patient=not passing

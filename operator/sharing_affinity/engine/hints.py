@@ -14,6 +14,7 @@ again because an unrelated pod has ended.
 | inter-pod affinity or topology spread | `neighbours`: the pods of a namespace changed |
 | volumes | `VOLUMES` |
 | other claims for ordinary devices | `ORDINARY_POOLS` |
+| left to kube-scheduler, because ordinary devices are free | `ORDINARY_TAKEN` |
 | an evaluation or look-up is queued | `evaluated`, `indexed`, `RULES_APPLIED` |
 
 A refusal that ends after some time (a back-off, a recent taint) has a retry time instead.
@@ -33,6 +34,8 @@ POOLS: Final[Hint] = ("pools",)
 """An affinity pool has changed: devices, extractors, taints or validity."""
 ORDINARY_POOLS: Final[Hint] = ("ordinary pools",)
 """A pool that kube-scheduler allocates from has changed, or one of its devices lost a holder."""
+ORDINARY_TAKEN: Final[Hint] = ("ordinary device taken",)
+"""kube-scheduler has allocated a claim."""
 NODES: Final[Hint] = ("nodes",)
 """A node was added, deleted, or has other labels, taints or resources."""
 VOLUMES: Final[Hint] = ("volumes",)

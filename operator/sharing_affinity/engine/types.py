@@ -53,15 +53,24 @@ class Options:
     """Release an unused allocation after this many seconds if another pod needs the device."""
     memory: int = 128 << 20
     """Bytes for caches: half for results of CEL, half for the index of devices."""
+    packing: bool = True
+    """Prefer nodes where the pod needs no new lock. Off: kube-scheduler's scores alone choose the node."""
+    clean_reserve: float = 0.5
+    """The share of the matching devices that the default spreading of replicas has to leave clean."""
+    most_allocated: bool = False
+    """Prefer nodes with little free CPU and memory, as kube-scheduler's strategy MostAllocated."""
+    bind_wait: float = 10.0
+    """Maximum seconds that a pod waits for the bind of a placed pod on which its own node depends."""
+    ranked: bool = False
+    """Give every placement its `Placed.ranking`. This searches all nodes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Applied:
     """An object was listed, added or modified. ``raw`` carries ``kind`` and ``apiVersion``.
 
-    Kinds: Node, DeviceClass, DeviceTaintRule, ResourceSlice, SharingAffinitySlice, SharingAffinityDriver,
-    ResourceClaim, Pod, PersistentVolumeClaim, PersistentVolume; others are ignored. Only v1 forms of
-    resource.k8s.io are read (DeviceTaintRule also v1beta2 and v1alpha3).
+    Kinds without a route in `ClusterState` are ignored. Only v1 forms of resource.k8s.io are read
+    (DeviceTaintRule also v1beta2 and v1alpha3).
     """
 
     raw: Mapping[str, Any]
@@ -101,6 +110,10 @@ class Changes:
 
     def __or__(self, other: Changes) -> Changes:
         """Both effects."""
+        if not (other.hints or other.pools or other.slices or other.problems):
+            return self
+        if not (self.hints or self.pools or self.slices or self.problems):
+            return other
         return Changes(
             self.hints | other.hints,
             self.pools | other.pools,
@@ -138,6 +151,27 @@ class Excluded:
 
 
 @dataclass(frozen=True, slots=True)
+class NodeScore:
+    """A node that fits a pod. ``scores`` has the weighted score of each plugin that applies."""
+
+    node: str
+    scores: Mapping[str, int]
+    new_locks: int
+
+    @property
+    def total(self) -> int:
+        return sum(self.scores.values())
+
+
+@dataclass(frozen=True, slots=True)
+class Ranking:
+    """Why a node won, and all nodes that fit without preemption, the winner first."""
+
+    why: str = ""
+    nodes: tuple[NodeScore, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Placed:
     """All unallocated claims of the pod get devices on ``node``. :meth:`Engine.assume` applies the decision.
 
@@ -152,6 +186,10 @@ class Placed:
     after: frozenset[str] = frozenset()
     excluded: Excluded = Excluded()
     reused: int = 0
+    victims: tuple[PodKey, ...] = ()
+    """The pods that kube-scheduler will preempt on the node."""
+    ranking: Ranking = Ranking()
+    """Only with `Options.ranked`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,7 +43,8 @@ from sharing_affinity.manifests.documents import (
 JSON = dict[str, Any]
 _KNOWN: Final = (
     "Node", "DeviceClass", "DeviceTaintRule", "ResourceSlice", names.SLICE_KIND, names.DRIVER_KIND,
-    "PersistentVolume", "PersistentVolumeClaim", "ResourceClaim", "Pod",
+    "PersistentVolume", "PersistentVolumeClaim", "ResourceClaim", "Pod", "PodGroup", "Namespace", "Service",
+    "PodDisruptionBudget", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity", "VolumeAttachment",
 )  # fmt: skip
 _TEMPLATE: Final = "ResourceClaimTemplate"
 _ALPHABET: Final = "bcdfghjklmnpqrstvwxz2456789"

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.core_objects import PodAffinityTerm, Spread
+from sharing_affinity.api.affinity import PodAffinityTerm, Spread
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.nodes.fit import is_repelled, selects
 from sharing_affinity.nodes.usage import Found, Usage

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.core_objects import HostPort, PodAffinityTerm, Spread
+from sharing_affinity.api.affinity import PodAffinityTerm, Spread
+from sharing_affinity.api.core_objects import HostPort
 
 PodKey = tuple[str, str]
 

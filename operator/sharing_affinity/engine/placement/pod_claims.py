@@ -327,6 +327,7 @@ def likeness(state: ClusterState, key: PodKey) -> Hashable:
         frozenset(pod.node_selector.items()), frozenset(pod.requests.items()), pod.host_ports, pod.volumes,
         pod.pod_affinity, pod.pod_anti_affinity, pod.spread,
         frozenset((name, value) for name, value in pod.labels.items() if name in selected), tuple(wanted),
+        pod.features, pod.storage, pod.storage.ephemeral and key,
     )  # fmt: skip
 
 

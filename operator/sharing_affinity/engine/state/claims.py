@@ -89,6 +89,8 @@ class ClaimTracker:
             or unsettled != self._assumptions.is_unsettled(claim)
         ):
             given |= {hints.claim(*claim.key)}
+            if claim.allocation is not None and claim.record is None:
+                given |= {hints.ORDINARY_TAKEN}
             self._pods.note_missing_of(claim, now)
         return changes | Changes(given, self._pools.affinity_pools(d[:2] for d in touched))
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any
 
 from kubernetes_cel.memory import Memory
 from sharing_affinity.allocator import Selectors
@@ -19,8 +18,6 @@ from sharing_affinity.api import (
     BadObject,
     Claim,
     DeviceClass,
-    Volume,
-    VolumeClaim,
     names,
     parse_affinity_driver,
     parse_claim,
@@ -30,8 +27,6 @@ from sharing_affinity.api import (
     parse_pod,
     parse_slice,
     parse_taint_rule,
-    parse_volume,
-    parse_volume_claim,
 )
 from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.engine import hints
@@ -45,6 +40,9 @@ from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.pool_cache import PoolCache
 from sharing_affinity.engine.state.pools import PoolTracker
+from sharing_affinity.engine.state.routes import Route
+from sharing_affinity.engine.state.storage import StorageTracker
+from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
 from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options
 
@@ -61,8 +59,6 @@ class ClusterState:
         self.versions = Versions()
         self.classes: dict[str, DeviceClass] = {}
         self.claims: dict[ClaimKey, Claim] = {}
-        self.volumes: dict[str, Volume] = {}
-        self.volume_claims: dict[ClaimKey, VolumeClaim] = {}
         self.pool_cache = PoolCache(options, lambda text: self.extractions.evaluator.estimate(text))
         self.pools = self.pool_cache.pools
         self.extractor_health = ExtractorHealth()
@@ -116,17 +112,26 @@ class ClusterState:
         self.rederive_steps = self._claims.rederive_steps
         self.without = self._claims.without
 
-        self._kinds: dict[str, tuple[Callable[[Any], Any], Callable[[Any, float], Changes]]] = {
-            "Node": (parse_node, self._nodes.apply),
-            "DeviceClass": (parse_class, self._apply_class),
-            "DeviceTaintRule": (parse_taint_rule, self._pools.apply_rule),
-            "ResourceSlice": (parse_slice, self._pools.apply_slice),
-            names.SLICE_KIND: (parse_metadata_slice, self._pools.apply_metadata),
-            names.DRIVER_KIND: (parse_affinity_driver, self._pools.apply_driver),
-            "ResourceClaim": (parse_claim, self._claims.apply),
-            "Pod": (parse_pod, self._pods.apply),
-            "PersistentVolume": (parse_volume, self._apply_volume),
-            "PersistentVolumeClaim": (parse_volume_claim, self._apply_volume_claim),
+        self.storage = StorageTracker(self.nodes, self.usage)
+        self.volumes, self.volume_claims = self.storage.volumes, self.storage.claims
+        self.surroundings = SurroundingsTracker(self._nodes, self.usage)
+
+        pools = self._pools
+        self._routes = {
+            "Node": Route(parse_node, self._nodes.apply, lambda key, _: self._nodes.remove(key[1])),
+            "DeviceClass": Route(parse_class, self._apply_class, _by_name(self._remove_class)),
+            "DeviceTaintRule": Route(parse_taint_rule, pools.apply_rule, _by_name(pools.remove_rule)),
+            "ResourceSlice": Route(parse_slice, pools.apply_slice, _by_name(pools.remove_slice)),
+            names.SLICE_KIND: Route(
+                parse_metadata_slice, pools.apply_metadata, _by_name(pools.remove_metadata)
+            ),
+            names.DRIVER_KIND: Route(
+                parse_affinity_driver, pools.apply_driver, _by_name(pools.remove_driver)
+            ),
+            "ResourceClaim": Route(parse_claim, self._claims.apply, self._claims.remove),
+            "Pod": Route(parse_pod, self._pods.apply, self._pods.remove),
+            **self.storage.routes,
+            **self.surroundings.routes,
         }
 
     @property
@@ -141,10 +146,10 @@ class ClusterState:
         if isinstance(event, Gone):
             return self._gone(event, now)
         kind = event.raw.get("kind")
-        known = self._kinds.get(kind) if isinstance(kind, str) else None
+        known = self._routes.get(kind) if isinstance(kind, str) else None
         if known is None:
             return Changes()
-        parse, apply = known
+        parse, apply, _ = known
         try:
             view = parse(event.raw)
         except BadObject as problem:
@@ -177,40 +182,19 @@ class ClusterState:
 
     def _remove(self, kind: str, namespace: str, name: str, now: float) -> Changes:
         self.versions.forget(kind, namespace, name)
-        match kind:
-            case "Node":
-                return self._nodes.remove(name)
-            case "DeviceClass":
-                self.classes.pop(name, None)
-                self._pods.refresh_extended(self.classes)
-                return Changes(frozenset({hints.device_class(name)}))
-            case "DeviceTaintRule":
-                return self._pools.remove_rule(name, now)
-            case names.DRIVER_KIND:
-                return self._pools.remove_driver(name, now)
-            case "ResourceSlice":
-                return self._pools.remove_slice(name, now)
-            case names.SLICE_KIND:
-                return self._pools.remove_metadata(name, now)
-            case "ResourceClaim":
-                return self._claims.remove((namespace, name), now)
-            case "Pod":
-                return self._pods.remove((namespace, name), now)
-            case "PersistentVolume":
-                self.volumes.pop(name, None)
-            case "PersistentVolumeClaim":
-                self.volume_claims.pop((namespace, name), None)
-        return Changes()
+        route = self._routes.get(kind)
+        return route.remove((namespace, name), now) if route is not None else Changes()
 
     def _apply_class(self, device_class: DeviceClass, _now: float) -> Changes:
         self.classes[device_class.meta.name] = device_class
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(device_class.meta.name)}))
 
-    def _apply_volume(self, volume: Volume, _now: float) -> Changes:
-        self.volumes[volume.meta.name] = volume
-        return Changes(frozenset({hints.VOLUMES}))
+    def _remove_class(self, name: str, _now: float) -> Changes:
+        self.classes.pop(name, None)
+        self._pods.refresh_extended(self.classes)
+        return Changes(frozenset({hints.device_class(name)}))
 
-    def _apply_volume_claim(self, claim: VolumeClaim, _now: float) -> Changes:
-        self.volume_claims[(claim.meta.namespace, claim.meta.name)] = claim
-        return Changes(frozenset({hints.VOLUMES}))
+
+def _by_name(remove: Callable[[str, float], Changes]) -> Callable[[tuple[str, str], float], Changes]:
+    return lambda key, now: remove(key[1], now)

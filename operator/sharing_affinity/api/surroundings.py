@@ -1,0 +1,53 @@
+"""Views of the objects that group pods: Namespaces, Services and PodDisruptionBudgets."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from sharing_affinity.api.meta import ObjectMeta, read_meta
+from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.selectors import LabelSelector, read_label_selector
+
+
+@dataclass(frozen=True, slots=True)
+class Namespace:
+    meta: ObjectMeta
+    labels: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    meta: ObjectMeta
+    selector: frozenset[tuple[str, str]]
+
+
+@dataclass(frozen=True, slots=True)
+class DisruptionBudget:
+    """``allowed`` more pods may be evicted. The evictions of the ``disrupted`` pods are counted already."""
+
+    meta: ObjectMeta
+    selector: LabelSelector
+    allowed: int
+    disrupted: frozenset[str]
+
+
+def parse_namespace(raw: object) -> Namespace:
+    root = Reader.document_of(raw, "Namespace")
+    return Namespace(read_meta(root), root.obj("metadata").text_map("labels"))
+
+
+def parse_service(raw: object) -> Service:
+    root = Reader.document_of(raw, "Service")
+    return Service(read_meta(root), frozenset(root.obj("spec").text_map("selector").items()))
+
+
+def parse_disruption_budget(raw: object) -> DisruptionBudget:
+    root = Reader.document_of(raw, "PodDisruptionBudget")
+    status = root.obj("status")
+    return DisruptionBudget(
+        read_meta(root),
+        read_label_selector(root.obj("spec").obj("selector")),
+        status.integer("disruptionsAllowed"),
+        frozenset(status.obj("disruptedPods").data),
+    )
