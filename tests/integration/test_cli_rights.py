@@ -175,6 +175,9 @@ def test_claims_and_pods_of_one_namespace_only(story: Story) -> None:
         "PersistentVolumeClaim": story.namespace,
         "Node": None,
         "PersistentVolume": None,
+        "Namespace": None,
+        "Service": story.namespace,
+        "PodDisruptionBudget": story.namespace,
         **not_listed,
     }
     code, _, said = command("explain", tenant, "pod", f"{story.elsewhere}/mine")

@@ -37,6 +37,19 @@ rules:
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinityslices]
     verbs: [list, watch]
+  # To choose the node that kube-scheduler would choose. Without these, the operator warns and still allocates.
+  - apiGroups: [""]
+    resources: [namespaces, services]
+    verbs: [list, watch]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list, watch]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [podgroups]
+    verbs: [list, watch]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses, csinodes, csidrivers, csistoragecapacities, volumeattachments]
+    verbs: [list, watch]
   # Drivers that a SharingAffinityDriver names, and the rule that fences their devices. The policy
   # sharing-affinity-operator-rules limits what the rules may be.
   - apiGroups: [sharingaffinity.dev]

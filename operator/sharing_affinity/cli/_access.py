@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import re
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -26,6 +27,15 @@ _MEANS: Final = {
     "SharingAffinityDriver": "drivers that publish no affinity keys themselves are taken to have none",
     "PersistentVolume": "the node affinity of volumes is not considered",
     "PersistentVolumeClaim": "the node affinity of volumes is not considered",
+    "StorageClass": "unbound volumes are not considered",
+    "CSINode": "the volume limits of nodes are not considered",
+    "CSIDriver": "storage capacity is not considered",
+    "CSIStorageCapacity": "storage capacity is not considered",
+    "VolumeAttachment": "nodes may have more volumes than counted here",
+    "Namespace": "the namespaceSelector of pod affinity is not considered",
+    "Service": "pods of one Service may be spread differently",
+    "PodDisruptionBudget": "another node may be chosen for preemption",
+    "PodGroup": "the rules of pod groups are not considered",
 }
 
 
@@ -57,9 +67,7 @@ def require(sight: Sight, kinds: Iterable[Kind]) -> None:
     unseen = {kind.kind for kind in sight.unseen if not kind.within}
     missing = [kind for kind in kinds if kind.kind in unseen]
     if missing:
-        named = ", ".join(
-            f"{kind.plural}.{kind.group_version.rpartition('/')[0]}".rstrip(".") for kind in missing
-        )
+        named = ", ".join(kind.resource for kind in missing)
         raise CommandError(f"cannot list {named}: permission denied; bind ClusterRole {VIEW_ROLE}", NO_ACCESS)
 
 
@@ -75,4 +83,5 @@ def warn(unseen: Iterable[Mapping[str, Any]]) -> None:
     """Print the same as a warning on stderr."""
     for entry in unseen:
         where = f" outside of namespace {entry['namespace']}" if entry["namespace"] else ""
-        print(f"warning: cannot list {entry['kind']}s{where}: {entry['means']}", file=sys.stderr)
+        plural = re.sub("ys$", "ies", re.sub("ss$", "ses", f"{entry['kind']}s"))
+        print(f"warning: cannot list {plural}{where}: {entry['means']}", file=sys.stderr)

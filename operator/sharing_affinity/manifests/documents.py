@@ -23,7 +23,18 @@ from sharing_affinity.api import BadObject
 from sharing_affinity.command_errors import CommandError
 
 JSON = dict[str, Any]
-NAMESPACED: Final = frozenset({"Pod", "ResourceClaim", "ResourceClaimTemplate", "PersistentVolumeClaim"})
+NAMESPACED: Final = frozenset(
+    {
+        "Pod",
+        "ResourceClaim",
+        "ResourceClaimTemplate",
+        "PersistentVolumeClaim",
+        "Service",
+        "PodDisruptionBudget",
+        "PodGroup",
+        "CSIStorageCapacity",
+    }
+)
 _RESOURCE_VERSIONS: Final = ("resource.k8s.io/v1", "resource.k8s.io/v1beta2")
 
 

@@ -22,7 +22,7 @@ from sharing_affinity.api import names
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import FEEDS, Kind
+from sharing_affinity.runtime.kube.kinds import ESSENTIAL, FEEDS, Kind
 
 FLOOR: Final = (1, 36)
 
@@ -43,7 +43,7 @@ Permission = tuple[str, str, str, str, str]
 _NEEDED: Final[tuple[Permission, ...]] = (
     *(
         ("list", *kind.group_version.rpartition("/")[::2], kind.plural, "")
-        for kind in FEEDS
+        for kind in ESSENTIAL
         if not kind.optional
     ),
     ("patch", "resource.k8s.io", "v1", "resourceclaims", ""),

@@ -21,7 +21,7 @@ from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.runtime import preflight
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, EVENTS, FEEDS, PODS, Kind
+from sharing_affinity.runtime.kube.kinds import CLAIMS, ESSENTIAL, EVENTS, NAMESPACES, PODS, Kind
 
 if TYPE_CHECKING:
     from sharing_affinity.runtime.kube.client import Client
@@ -30,7 +30,6 @@ PATIENCE: Final = 120.0
 """Seconds for each step."""
 SETTLE: Final = 3.0
 """Seconds until the operator has seen an allocation that it did not make."""
-NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
 DEPLOYMENTS: Final = Kind("Deployment", "apps/v1", "deployments", namespaced=True)
 PREPARED, REFUSED, WAITS = "Prepared", "FailedPrepareDynamicResources", Reason.NO_NODE.value
 """What can happen to a pod. The last two are reasons of Events."""
@@ -46,7 +45,7 @@ async def check(
     yes: bool,
 ) -> list[Finding]:
     """The findings, up to the first bad one. Raises `CommandError` if the test cannot start."""
-    wanted = [("list", kind, "") for kind in (*FEEDS, EVENTS, DEPLOYMENTS) if not kind.optional]
+    wanted = [("list", kind, "") for kind in (*ESSENTIAL, EVENTS, DEPLOYMENTS) if not kind.optional]
     wanted += product(("get", "create", "delete"), (NAMESPACES, PODS, CLAIMS), ("",))
     wanted += [("update", CLAIMS, part) for part in ("status", "binding") if yes]
     needed = [
@@ -54,7 +53,7 @@ async def check(
     ]
     if missing := await preflight.missing_permissions(client, needed):
         raise CommandError("\n".join(missing), NO_ACCESS)
-    plan = planning.plan(await snapshot.read(client, FEEDS), driver, configs, device_class)
+    plan = planning.plan(await snapshot.read(client, ESSENTIAL), driver, configs, device_class)
     trial = Trial(client, plan, image or await _operator_image(client))
     # A closed terminal ends the test like Ctrl-C.
     for number in (signal.SIGTERM, signal.SIGHUP):

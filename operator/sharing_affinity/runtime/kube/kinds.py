@@ -12,7 +12,7 @@ class Kind:
 
     ``optional``: the server may not serve the kind. Then there are no objects. ``within``: read only this
     namespace. ``field_selector`` applies to list and watch. An object that no longer matches is reported as
-    deleted.
+    deleted. ``other_versions`` are tried in order if the server lacks ``group_version``.
     """
 
     kind: str
@@ -22,6 +22,12 @@ class Kind:
     optional: bool = False
     field_selector: str = ""
     within: str = ""
+    other_versions: tuple[str, ...] = ()
+
+    @property
+    def resource(self) -> str:
+        """The name with its API group, as RBAC and kubectl write it."""
+        return f"{self.plural}.{self.group_version.rpartition('/')[0]}".rstrip(".")
 
     @property
     def path(self) -> str:
@@ -44,7 +50,13 @@ TEMPLATES: Final = Kind(
 )
 SLICES: Final = Kind("ResourceSlice", "resource.k8s.io/v1", "resourceslices")
 CLASSES: Final = Kind("DeviceClass", "resource.k8s.io/v1", "deviceclasses")
-TAINT_RULES: Final = Kind("DeviceTaintRule", "resource.k8s.io/v1", "devicetaintrules", optional=True)
+TAINT_RULES: Final = Kind(
+    "DeviceTaintRule",
+    "resource.k8s.io/v1",
+    "devicetaintrules",
+    optional=True,
+    other_versions=("resource.k8s.io/v1beta2",),
+)
 METADATA: Final = Kind("SharingAffinitySlice", "sharingaffinity.dev/v1alpha1", "sharingaffinityslices")
 DRIVERS: Final = Kind(
     "SharingAffinityDriver",
@@ -71,9 +83,30 @@ POLICIES: Final = Kind(
 )
 CONFIG_MAPS: Final = Kind("ConfigMap", "v1", "configmaps", namespaced=True)
 EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
+NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
+SERVICES: Final = Kind("Service", "v1", "services", namespaced=True)
+BUDGETS: Final = Kind("PodDisruptionBudget", "policy/v1", "poddisruptionbudgets", namespaced=True)
+POD_GROUPS: Final = Kind(
+    "PodGroup",
+    "scheduling.k8s.io/v1beta1",
+    "podgroups",
+    namespaced=True,
+    optional=True,
+    other_versions=("scheduling.k8s.io/v1alpha3", "scheduling.k8s.io/v1alpha2"),
+)
+STORAGE: Final = (
+    Kind("StorageClass", "storage.k8s.io/v1", "storageclasses"),
+    Kind("CSINode", "storage.k8s.io/v1", "csinodes"),
+    Kind("CSIDriver", "storage.k8s.io/v1", "csidrivers"),
+    Kind("CSIStorageCapacity", "storage.k8s.io/v1", "csistoragecapacities", namespaced=True),
+    Kind("VolumeAttachment", "storage.k8s.io/v1", "volumeattachments"),
+)
+
+#: The kinds that only improve the choice of a node. The operator also allocates if it may not read them.
+ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, POD_GROUPS, *STORAGE)
 
 #: The kinds that the engine needs.
-FEEDS: Final = (
+ESSENTIAL: Final = (
     CLASSES,
     SLICES,
     METADATA,
@@ -85,3 +118,5 @@ FEEDS: Final = (
     VOLUMES,
     VOLUME_CLAIMS,
 )
+
+FEEDS: Final = (*ESSENTIAL, *ADVISORY)

@@ -287,7 +287,7 @@ class Reflector:
                 elif error.status == 404 and self.kind.optional:
                     await self._not_served()
                     delays = self._fresh_backoff()
-                    await self._pause(60.0)
+                    await self._pause(min(60.0, 0.6 * self.stale_after))
                     continue
                 else:
                     self._trouble(str(error))

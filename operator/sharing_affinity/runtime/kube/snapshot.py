@@ -16,21 +16,38 @@ from typing import Any
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES, Kind
+from sharing_affinity.runtime.kube.kinds import (
+    ADVISORY,
+    BUDGETS,
+    CLAIMS,
+    DRIVERS,
+    METADATA,
+    NAMESPACES,
+    POD_GROUPS,
+    SERVICES,
+    SLICES,
+    STORAGE,
+    TAINT_RULES,
+    Kind,
+)
 from sharing_affinity.runtime.kube.reflector import PAGE, Change, ListBegun, ListEnded, Reflector, Upsert
 
 #: The kinds that the lock table depends on.
 LOCK_KINDS = (SLICES, METADATA, DRIVERS, TAINT_RULES, CLAIMS)
+_NO_STORAGE = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret"})
 
 
 async def served(client: Client, kinds: Iterable[Kind]) -> tuple[Kind, ...]:
     """The kinds in the versions of this server: Kubernetes 1.36 has only beta DeviceTaintRules. Raises
     `ApiError`, `NoAnswerError`."""
-    wanted = tuple(kinds)
-    beta = replace(TAINT_RULES, group_version="resource.k8s.io/v1beta2")
-    if TAINT_RULES in wanted and await _serves(client, beta) and not await _serves(client, TAINT_RULES):
-        return tuple(beta if kind == TAINT_RULES else kind for kind in wanted)
-    return wanted
+    return tuple([await _in_served_version(client, kind) if kind.other_versions else kind for kind in kinds])
+
+
+async def _in_served_version(client: Client, kind: Kind) -> Kind:
+    for version in (kind.group_version, *kind.other_versions):
+        if await _serves(client, candidate := replace(kind, group_version=version)):
+            return candidate
+    return kind
 
 
 async def _serves(client: Client, kind: Kind) -> bool:
@@ -100,7 +117,8 @@ class Sight:
 
 async def look(client: Client, kinds: Iterable[Kind], namespace: str) -> Sight:
     """As `read`, but without the kinds that the caller may not list. For namespaced kinds, ``namespace``
-    alone is tried as well. Raises `ApiError` for other errors."""
+    alone is tried as well. Advisory kinds are listed only if a pod depends on them. Raises `ApiError` for
+    other errors."""
 
     async def seen(kind: Kind) -> tuple[Kind | None, list[dict[str, Any]]]:
         tries = [kind, replace(kind, within=namespace)] if kind.namespaced else [kind]
@@ -112,13 +130,28 @@ async def look(client: Client, kinds: Iterable[Kind], namespace: str) -> Sight:
                     raise
         return None, []
 
-    asked = await served(client, kinds)
+    kinds = tuple(kinds)
+    asked = await served(client, (kind for kind in kinds if kind not in ADVISORY))
     found = await asyncio.gather(*map(seen, asked))
+    pods = [raw["spec"] for _, objects in found for raw in objects if raw["kind"] == "Pod"]
+    advisory = await served(client, (kind for kind in _advisory_for(pods) if kind in kinds))
+    asked += advisory
+    found += await asyncio.gather(*map(seen, advisory))
     return Sight(
         [raw for _, objects in found for raw in objects],
         tuple(kind for kind, _ in found if kind is not None),
         tuple(kind or wanted for wanted, (kind, _) in zip(asked, found, strict=True) if kind is not wanted),
     )
+
+
+def _advisory_for(pods: list[dict[str, Any]]) -> list[Kind]:
+    pending = [spec for spec in pods if spec.get("resourceClaims") and not spec.get("nodeName")]
+    kinds = [NAMESPACES, SERVICES, BUDGETS] if pending else []
+    if any("schedulingGroup" in spec for spec in pending):
+        kinds.append(POD_GROUPS)
+    if any(_NO_STORAGE.isdisjoint(volume) for spec in pending for volume in spec.get("volumes") or ()):
+        kinds += STORAGE
+    return kinds
 
 
 def settle(engine: Engine) -> None:
