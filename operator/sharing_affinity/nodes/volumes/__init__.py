@@ -1,0 +1,1 @@
+"""kube-scheduler's volume plugins: VolumeBinding, VolumeZone, VolumeRestrictions and NodeVolumeLimits."""
