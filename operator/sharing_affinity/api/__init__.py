@@ -16,10 +16,6 @@ from sharing_affinity.api.claims import parse_claim as parse_claim
 from sharing_affinity.api.classes import DeviceClass as DeviceClass
 from sharing_affinity.api.classes import DeviceConfig as DeviceConfig
 from sharing_affinity.api.classes import parse_class as parse_class
-from sharing_affinity.api.core_objects import Node as Node
-from sharing_affinity.api.core_objects import Pod as Pod
-from sharing_affinity.api.core_objects import parse_node as parse_node
-from sharing_affinity.api.core_objects import parse_pod as parse_pod
 from sharing_affinity.api.custom_objects import AffinityDriver as AffinityDriver
 from sharing_affinity.api.custom_objects import MetadataSlice as MetadataSlice
 from sharing_affinity.api.custom_objects import parse_affinity_driver as parse_affinity_driver
@@ -28,6 +24,10 @@ from sharing_affinity.api.errors import BadObject as BadObject
 from sharing_affinity.api.extractors import Extractor as Extractor
 from sharing_affinity.api.keys import KeyMap as KeyMap
 from sharing_affinity.api.meta import ObjectMeta as ObjectMeta
+from sharing_affinity.api.nodes import Node as Node
+from sharing_affinity.api.nodes import parse_node as parse_node
+from sharing_affinity.api.pods import Pod as Pod
+from sharing_affinity.api.pods import parse_pod as parse_pod
 from sharing_affinity.api.quantity import Quantity as Quantity
 from sharing_affinity.api.record import Record as Record
 from sharing_affinity.api.record import RecordedResult as RecordedResult

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Final
 
-from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.reader import Reader, once, shared
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +22,13 @@ class ObjectMeta:
     deleting: bool = False
 
 
+def _labels(metadata: Reader) -> Mapping[str, str]:
+    return {shared(str(key)): shared(value) for key, value in metadata.text_map("labels").items()}
+
+
+read_labels: Final = once(_labels, only={"labels": None})
+
+
 def read_meta(root: Reader) -> ObjectMeta:
     meta = root.obj("metadata")
     return ObjectMeta(
@@ -27,6 +36,6 @@ def read_meta(root: Reader) -> ObjectMeta:
         name=meta.text("name", None),
         uid=meta.text("uid"),
         resource_version=meta.text("resourceVersion"),
-        created=meta.text("creationTimestamp"),
+        created=shared(meta.text("creationTimestamp")),
         deleting=meta.has("deletionTimestamp"),
     )

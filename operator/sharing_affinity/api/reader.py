@@ -17,10 +17,14 @@ from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.quantity import Quantity
 
 T = TypeVar("T")
+Fields = Mapping[str, "Fields | None"]
+"""Fields of an object, or of each object in a list. ``None`` stands for the whole value."""
 _REMEMBERED: Final = 1024
 """Maximum number of cached parts of one kind."""
-_WORTH_IT: Final = 2048
+_WORTH_IT: Final = 4096
 """Maximum size of a cached part in bytes. Large parts are rarely equal."""
+_SHORT: Final = 320
+"""Maximum length of a shared string. Every name and label is shorter."""
 _NOTHING: Mapping[str, Any] = {}
 
 
@@ -190,9 +194,9 @@ class Reader:
         )
 
 
-def once(read: Callable[[Reader], T], path: str = "") -> Callable[[Reader], T]:
+def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None) -> Callable[[Reader], T]:
     """A variant of ``read`` that caches results by content. ``path`` is the path of these parts in a
-    document.
+    document. With ``only``, ``read`` may use just these fields, and parts may differ in all others.
 
     Errors are not cached, because they need the name of the document. marshal keeps all differences of JSON,
     and is much faster.
@@ -204,7 +208,7 @@ def once(read: Callable[[Reader], T], path: str = "") -> Callable[[Reader], T]:
 
     def reading(part: Reader) -> T:
         try:
-            packed = marshal.dumps(part.data, 0)  # type: ignore[arg-type] # other mappings: a ValueError
+            packed = marshal.dumps(_pick(part.data, only), 0)  # other mappings than dict: a ValueError
             if len(packed) <= _WORTH_IT:
                 return remembered(packed)
         except (ValueError, BadObject):
@@ -212,6 +216,31 @@ def once(read: Callable[[Reader], T], path: str = "") -> Callable[[Reader], T]:
         return read(part)
 
     return reading
+
+
+def _pick(value: Any, fields: Fields | None) -> Any:
+    if fields is None:
+        return value
+    if type(value) is list:
+        return [_pick(item, fields) if type(item) is dict else item for item in value]
+    if type(value) is not dict:
+        return value
+    picked = {}
+    for key, inner in fields.items():
+        if key in value:
+            picked[key] = value[key] if inner is None else _pick(value[key], inner)
+    return picked
+
+
+def shared(text: str) -> str:
+    """Return an equal string that was read recently, or this one.
+
+    This is for values without a bound on their number: Python 3.12 never frees what `sys.intern` returns.
+    """
+    return _recent(text) if len(text) <= _SHORT else text
+
+
+_recent: Final[Callable[[str], str]] = lru_cache(maxsize=8 * _REMEMBERED)(str)
 
 
 def parse_time(text: str) -> float | None:

@@ -15,7 +15,7 @@ _TABLE = {
     },
     ".api": {
         ".api.claims": "DeviceRequest SubRequest",
-        ".api.core_objects": "PodClaim",
+        ".api.pods": "PodClaim",
         ".api.keys": "key_map",
         ".api.taints": "Taint Toleration",
     },

@@ -1,0 +1,274 @@
+"""The view of a pod.
+
+The operator keeps every pod of the cluster, and reads a pod again for each of its events. So the parts that
+replicas have in common are read `once`, and their views share the result.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import names
+from sharing_affinity.api.affinity import (
+    NO_PREFERENCES,
+    PodAffinityTerm,
+    Preferences,
+    Spread,
+    read_preferences,
+    read_required_terms,
+    read_spread,
+)
+from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
+from sharing_affinity.api.node_features import read_needed
+from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.reader import Fields, Reader, once, shared
+from sharing_affinity.api.refusals import Refusal, read_refusal
+from sharing_affinity.api.resources import Amounts, PodResources, read_resources
+from sharing_affinity.api.selectors import NodeSelector, read_node_selector
+from sharing_affinity.api.storage import NO_STORAGE, PodStorage, read_pod_storage
+
+_REPLICATING: Final = {("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("v1", "ReplicationController")}
+
+
+@dataclass(frozen=True, slots=True)
+class PodClaim:
+    """An entry of spec.resourceClaims. ``claim`` is empty until the claim is generated.
+
+    ``not_needed``: the controller noted that this entry needs no claim.
+    """
+
+    name: str
+    claim: str
+    generated: bool
+    not_needed: bool = False
+    template: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class HostPort:
+    ip: str
+    protocol: str
+    port: int
+
+    def conflicts(self, other: HostPort) -> bool:
+        wild = "0.0.0.0"
+        same_ip = self.ip == other.ip or wild in (self.ip, other.ip)
+        return self.port == other.port and self.protocol == other.protocol and same_ip
+
+
+@dataclass(frozen=True, slots=True)
+class Pod:
+    """A pod, with the fields that matter for placement."""
+
+    meta: ObjectMeta
+    labels: Mapping[str, str]
+    node_name: str
+    nominated_node: str
+    scheduler: str
+    priority: int
+    phase: str
+    gates: tuple[str, ...]
+    claims: tuple[PodClaim, ...]
+    node_selector: Mapping[str, str]
+    node_affinity: NodeSelector | None
+    tolerations: tuple[PodToleration, ...]
+    requests: Amounts
+    host_ports: tuple[HostPort, ...]
+    pod_affinity: tuple[PodAffinityTerm, ...]
+    pod_anti_affinity: tuple[PodAffinityTerm, ...]
+    spread: tuple[Spread, ...]
+    volumes: tuple[str, ...]
+    preempts: bool
+    group: str
+    scheduled: bool
+    """Whether a scheduler has bound the pod. False if the pod was created with a node name."""
+    refusal: Refusal | None
+    unsupported: tuple[str, ...] = ()
+    preferences: Preferences = NO_PREFERENCES
+    storage: PodStorage = NO_STORAGE
+    features: frozenset[str] = frozenset()
+    """The features that the node has to declare."""
+    scored_requests: tuple[int, int] = (100, 200 << 20)
+    """CPU and memory for scores, where a container without a request counts as 100m and 200 MiB."""
+    owner: str = ""
+    """Kind and name of the ReplicaSet, StatefulSet or ReplicationController that controls the pod."""
+    started: str = ""
+    """The startTime as text, which can be sorted."""
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return (self.meta.namespace, self.meta.name)
+
+    @property
+    def finished(self) -> bool:
+        return self.phase in ("Succeeded", "Failed")
+
+
+def parse_pod(raw: object) -> Pod:
+    """A v1 Pod. Raises :class:`BadObject`."""
+    root = Reader.document_of(raw, "Pod")
+    spec, status, metadata = root.obj("spec"), root.obj("status"), root.obj("metadata")
+    unsupported: list[str] = []
+    scheduled, refusal = _scheduling(status)
+    labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
+    resources, host_ports, features = _read_containers(root)
+    node_selector, tolerations = _read_node_rules(spec)
+    affinity = _read_affinity(spec, labels)
+    return Pod(
+        meta=read_meta(root),
+        labels=labels,
+        node_name=node,
+        nominated_node=status.text("nominatedNodeName"),
+        scheduler=sys.intern(spec.text("schedulerName") or names.DEFAULT_SCHEDULER),
+        priority=spec.integer("priority"),
+        phase=sys.intern(status.text("phase")),
+        gates=spec.many("schedulingGates", lambda r: r.text("name")),
+        claims=_pod_claims(spec, status, unsupported),
+        node_selector=node_selector,
+        node_affinity=affinity.nodes,
+        tolerations=tolerations,
+        requests=resources.requests,
+        host_ports=host_ports,
+        pod_affinity=affinity.attracting,
+        pod_anti_affinity=affinity.repelling,
+        spread=affinity.spread,
+        volumes=tuple(
+            r.obj("persistentVolumeClaim").text("claimName")
+            for r in spec.each("volumes")
+            if r.has("persistentVolumeClaim")
+        ),
+        preempts=spec.text("preemptionPolicy") != "Never",
+        group=_pod_group(spec),
+        scheduled=scheduled,
+        refusal=refusal,
+        unsupported=tuple(unsupported),
+        preferences=affinity.preferences,
+        storage=read_pod_storage(spec),
+        features=features,
+        scored_requests=resources.scored_bound if node else resources.scored_pending,
+        owner=_owner(metadata),
+        started=shared(status.text("startTime")),
+    )
+
+
+def _containers(pod: Reader) -> tuple[PodResources, tuple[HostPort, ...], frozenset[str]]:
+    spec = pod.obj("spec")
+    return read_resources(spec, pod.obj("status")), _host_ports(spec), read_needed(spec)
+
+
+_CONTAINER: Final[Fields] = {
+    **dict.fromkeys(("name", "resources", "ports", "restartPolicy", "restartPolicyRules")),
+    "volumeMounts": {"bindMountOptions": None},
+}
+_SIZE: Final[Fields] = dict.fromkeys(("name", "resources", "allocatedResources"))
+_read_containers: Final = once(
+    _containers,
+    only={
+        "spec": {
+            **dict.fromkeys(("containers", "initContainers", "ephemeralContainers"), _CONTAINER),
+            **dict.fromkeys(("resources", "overhead", "hostNetwork", "hostUsers")),
+        },
+        "status": {
+            **dict.fromkeys(("containerStatuses", "initContainerStatuses"), _SIZE),
+            **dict.fromkeys(("resources", "allocatedResources")),
+            "conditions": dict.fromkeys(("type", "reason")),
+        },
+    },
+)
+
+
+def _node_rules(spec: Reader) -> tuple[Mapping[str, str], tuple[PodToleration, ...]]:
+    return spec.text_map("nodeSelector"), spec.many(
+        "tolerations",
+        lambda r: PodToleration(r.text("key"), r.text("operator"), r.text("value"), r.text("effect")),
+    )
+
+
+_read_node_rules: Final = once(_node_rules, only=dict.fromkeys(("nodeSelector", "tolerations")))
+
+
+class _Affinity(NamedTuple):
+    nodes: NodeSelector | None
+    attracting: tuple[PodAffinityTerm, ...]
+    repelling: tuple[PodAffinityTerm, ...]
+    spread: tuple[Spread, ...]
+    preferences: Preferences
+
+
+def _read_affinity(spec: Reader, labels: Mapping[str, str]) -> _Affinity:
+    part = {key: spec.data[key] for key in ("affinity", "topologySpreadConstraints") if key in spec.data}
+    # Labels matter only for matchLabelKeys and mismatchLabelKeys. Each pod of a StatefulSet has its own.
+    if part and "matchLabelKeys" in repr(part):
+        part["labels"] = labels
+    return _affinity(Reader(part, "spec", spec.document))
+
+
+@once
+def _affinity(part: Reader) -> _Affinity:
+    affinity, labels = part.obj("affinity"), part.text_map("labels")
+    required = affinity.obj("nodeAffinity").maybe("requiredDuringSchedulingIgnoredDuringExecution")
+    return _Affinity(
+        read_node_selector(required) if required is not None else None,
+        read_required_terms(affinity.obj("podAffinity"), labels),
+        read_required_terms(affinity.obj("podAntiAffinity"), labels),
+        read_spread(part, labels, "DoNotSchedule"),
+        read_preferences(part, labels),
+    )
+
+
+def _scheduling(status: Reader) -> tuple[bool, Refusal | None]:
+    for condition in status.each("conditions"):
+        if condition.text("type") == "PodScheduled":
+            if condition.text("status") == "True":
+                return True, None
+            message = condition.text("message")
+            return False, read_refusal(message) if message else None
+    return False, None
+
+
+def _pod_group(spec: Reader) -> str:
+    for field, inner in (("schedulingGroup", "podGroupName"), ("workloadRef", "podGroup")):
+        if spec.has(field):
+            return spec.obj(field).text(inner) or field
+    return ""
+
+
+def _pod_claims(spec: Reader, status: Reader, unsupported: list[str]) -> tuple[PodClaim, ...]:
+    generated: dict[str, tuple[str, bool]] = {}
+    for entry in status.each("resourceClaimStatuses"):
+        generated[entry.text("name")] = (entry.text("resourceClaimName"), not entry.has("resourceClaimName"))
+    claims = []
+    for entry in spec.each("resourceClaims"):
+        unsupported.extend(entry.unknown("name", "resourceClaimName", "resourceClaimTemplateName"))
+        name, direct = shared(entry.text("name", None)), entry.text("resourceClaimName")
+        template = shared(entry.text("resourceClaimTemplateName"))
+        resolved, not_needed = generated.get(name, ("", False))
+        if not direct and not template:
+            unsupported.append(entry.path)
+        claims.append(PodClaim(name, direct or resolved, not direct, not direct and not_needed, template))
+    return tuple(claims)
+
+
+def _host_ports(spec: Reader) -> tuple[HostPort, ...]:
+    ports = []
+    for container in (*spec.each("containers"), *_sidecars(spec)):
+        for entry in container.each("ports"):
+            port = entry.integer("hostPort")
+            if port > 0:
+                ip, protocol = entry.text("hostIP") or "0.0.0.0", entry.text("protocol") or "TCP"
+                ports.append(HostPort(ip, protocol, port))
+    return tuple(ports)
+
+
+def _sidecars(spec: Reader) -> list[Reader]:
+    return [r for r in spec.each("initContainers") if r.text("restartPolicy") == "Always"]
+
+
+def _owner(metadata: Reader) -> str:
+    for owner in metadata.each("ownerReferences"):
+        if owner.flag("controller") and (owner.text("apiVersion"), owner.text("kind")) in _REPLICATING:
+            return shared(f"{owner.text('kind')}/{owner.text('name')}")
+    return ""

@@ -1,0 +1,147 @@
+"""The resources of a pod, as kube-scheduler 1.37 counts them.
+
+Amounts of cpu are in thousandths, all others in whole units, both rounded up.
+
+During a resize a pod has three sizes: the spec, what the kubelet has admitted, and what the containers have.
+The largest counts. If the resize is infeasible, the spec does not count.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping
+from types import MappingProxyType
+from typing import Final, NamedTuple
+
+from sharing_affinity.api.reader import Reader
+
+Amounts = Mapping[str, int]
+"""Resource name to amount: cpu in thousandths, others in units."""
+
+_NOTHING: Final[Amounts] = MappingProxyType({})
+_NO_STATUS: Final = Reader({}, "status", ("Pod", "", ""))
+_UNSTATED: Final = {"cpu": 100, "memory": 200 << 20}
+"""What a container without a request counts for in scores."""
+
+
+class PodResources(NamedTuple):
+    """The requests of a pod, and its CPU and memory in scores before and after it is bound."""
+
+    requests: Amounts
+    scored_pending: tuple[int, int]
+    scored_bound: tuple[int, int]
+
+
+def read_amounts(reader: Reader) -> dict[str, int]:
+    found = {}
+    for name, value in reader.data.items():
+        amount = reader.as_quantity(str(name), value)
+        found[sys.intern(str(name))] = amount.milli if name == "cpu" else amount.value
+    return found
+
+
+def read_resources(spec: Reader, status: Reader) -> PodResources:
+    requests = _requests(spec, status, _NOTHING)
+    pending = bound = _requests(spec, status, _UNSTATED)
+    if _pod_level(spec):
+        # In the sum of a node, one request for a resource is enough for such a pod.
+        bound = {**pending, **requests}
+    return PodResources(
+        {name: amount for name, amount in requests.items() if amount},
+        (pending.get("cpu", 0), pending.get("memory", 0)),
+        (bound.get("cpu", 0), bound.get("memory", 0)),
+    )
+
+
+def pod_requests(spec: Reader) -> dict[str, int]:
+    """Count the resources of a pod that has no status yet."""
+    return dict(read_resources(spec, _NO_STATUS).requests)
+
+
+def _requests(spec: Reader, status: Reader, unstated: Amounts) -> Amounts:
+    """Count containers and overhead. Pod-level requests replace those of the containers."""
+    infeasible = any(
+        (c.text("type"), c.text("reason")) == ("PodResizePending", "Infeasible")
+        for c in status.each("conditions")
+    )
+    wanted = _NOTHING if infeasible else _containers(spec, _stated, unstated)
+    reported = _admitted(status), _applied(status)
+    sizes = reported if all(reported) else _reported_by_containers(spec, status, unstated, infeasible)
+    total = _largest(wanted, *sizes)
+    pod_level = _pod_level(spec)
+    if pod_level and status.has("resources"):
+        pod_level = _largest(_NOTHING if infeasible else pod_level, *reported)
+    total.update((name, amount) for name, amount in pod_level.items() if _is_pod_level(name))
+    return _sum(total, read_amounts(spec.obj("overhead")))
+
+
+def _reported_by_containers(
+    spec: Reader, status: Reader, unstated: Amounts, infeasible: bool
+) -> tuple[Amounts, ...]:
+    """Add up the admitted and the applied requests in the statuses of the containers."""
+    statuses = {
+        r.text("name"): r for r in (*status.each("initContainerStatuses"), *status.each("containerStatuses"))
+    }
+    if not statuses and not infeasible:
+        return ()
+
+    def admitted(container: Reader) -> Amounts:
+        found = _admitted(statuses.get(container.text("name"), _NO_STATUS))
+        return found if found or infeasible else _stated(container)
+
+    def applied(container: Reader) -> Amounts:
+        return _applied(statuses.get(container.text("name"), _NO_STATUS)) or admitted(container)
+
+    return _containers(spec, admitted, unstated), _containers(spec, applied, unstated)
+
+
+def _containers(spec: Reader, size: Callable[[Reader], Amounts], unstated: Amounts) -> Amounts:
+    """Find the peak of a pod's life. An init container runs beside the sidecars that started before it."""
+    running = peak = _NOTHING
+    for container in spec.each("initContainers"):
+        step = _sum(running, {**unstated, **size(container)})
+        peak = _largest(peak, step)
+        if container.text("restartPolicy") == "Always":
+            running = step
+    for container in spec.each("containers"):
+        running = _sum(running, {**unstated, **size(container)})
+    return _largest(running, peak)
+
+
+def _stated(container: Reader) -> Amounts:
+    resources = container.obj("resources")
+    # Admission sets missing requests to the limits. Files for simulate have not been through admission.
+    return read_amounts(resources.obj("limits")) | read_amounts(resources.obj("requests"))
+
+
+def _admitted(status: Reader) -> Amounts:
+    return read_amounts(status.obj("allocatedResources"))
+
+
+def _applied(status: Reader) -> Amounts:
+    return read_amounts(status.obj("resources").obj("requests"))
+
+
+def _pod_level(spec: Reader) -> Amounts:
+    resources = spec.obj("resources")
+    found = read_amounts(resources.obj("limits"))
+    if found:
+        # For CPU and memory, admission prefers the requests of the containers to the limit of the pod.
+        found |= {n: a for n, a in _containers(spec, _stated, _NOTHING).items() if n in ("cpu", "memory")}
+    return found | read_amounts(resources.obj("requests"))
+
+
+def _is_pod_level(name: str) -> bool:
+    return name in ("cpu", "memory") or name.startswith("hugepages-")
+
+
+def _sum(first: Amounts, second: Amounts) -> Amounts:
+    return {**first, **{name: first.get(name, 0) + amount for name, amount in second.items()}}
+
+
+def _largest(*sizes: Amounts) -> dict[str, int]:
+    found: dict[str, int] = {}
+    for size in sizes:
+        for name, amount in size.items():
+            found[name] = max(found.get(name, 0), amount)
+    return found
