@@ -25,6 +25,11 @@ class Kind:
     other_versions: tuple[str, ...] = ()
 
     @property
+    def advisory(self) -> bool:
+        """Whether the operator also allocates if it may not read the kind."""
+        return any(self.kind == kind.kind for kind in ADVISORY)
+
+    @property
     def resource(self) -> str:
         """The name with its API group, as RBAC and kubectl write it."""
         return f"{self.plural}.{self.group_version.rpartition('/')[0]}".rstrip(".")
@@ -102,7 +107,7 @@ STORAGE: Final = (
     Kind("VolumeAttachment", "storage.k8s.io/v1", "volumeattachments"),
 )
 
-#: The kinds that only improve the choice of a node. The operator also allocates if it may not read them.
+#: The kinds that only improve the choice of a node.
 ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, POD_GROUPS, *STORAGE)
 
 #: The kinds that the engine needs.

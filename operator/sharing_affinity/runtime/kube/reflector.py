@@ -14,6 +14,9 @@ Delivery is awaited, so a slow consumer slows down the connection instead of fil
 is the time since the last data from the server, bookmarks included. During a list the watch does not count as
 synced, because half a list is not a consistent state.
 
+An advisory kind that may not be listed is delivered as unseen, and one that may not be watched is listed
+again and again. Both count as up to date, so that an operator with an old ClusterRole still allocates.
+
 After an etcd restore, the server returns with an earlier state. A resumed watch does not show this; it is
 silent until the new resourceVersions pass the old ones. So whenever the server was away, everything is listed
 again. A list that contradicts earlier data is a `RestoredError`, which ends `Reflector.run`.
@@ -25,12 +28,13 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, Final
 
 import structlog
 
+from sharing_affinity.api import unseen
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import Kind
@@ -192,6 +196,8 @@ class FeedStatus:
     lists: int = 0
     watches: int = 0
     events: int = 0
+    #: The verb that the server refuses for an advisory kind.
+    forbidden: str = ""
 
 
 class Reflector:
@@ -275,9 +281,11 @@ class Reflector:
         delays = self._fresh_backoff()
         while True:
             started, watches = self._clock(), self.status.watches
+            verb = "list"
             try:
                 if not self.status.synced or self._relist.is_set() or self._away:
                     await self._list()
+                verb = "watch"
                 if await self._watched():
                     continue
             except ApiError as error:
@@ -288,6 +296,10 @@ class Reflector:
                     await self._not_served()
                     delays = self._fresh_backoff()
                     await self._pause(min(60.0, 0.6 * self.stale_after))
+                    continue
+                elif error.status == 403 and self.kind.advisory:
+                    await self._forbidden(verb)
+                    await self._pause(min(next(delays), 0.6 * self.stale_after))
                     continue
                 else:
                     self._trouble(str(error))
@@ -349,12 +361,38 @@ class Reflector:
         if self.status.served:
             log.info("kind is not served, taken as empty", kind=self.kind.kind, api=self.kind.group_version)
         self._relist.clear()
-        await self._deliver(self.kind, [ListBegun(), *self.known.forget(), ListEnded()])
+        await self._deliver(self.kind, [ListBegun(), *self.known.forget(), *self._seen_again(), ListEnded()])
         self.status.served, self.status.synced, self.status.problem = False, True, ""
         # A list shows when the kind is served; a watch would only wait for events.
         self._away = True
         self._heard()
         await self._list_done()
+
+    async def _forbidden(self, verb: str) -> None:
+        if verb == "list":
+            self._relist.clear()
+            # Without UIDs, because the engine would take the objects for deleted when they return.
+            hidden = [replace(gone, uid="") for gone in self.known.forget() if isinstance(gone, Removal)]
+            if self.status.forbidden != verb or not self.status.synced:
+                marker = Upsert(unseen.marker(self.kind.kind))
+                await self._deliver(self.kind, [ListBegun(), *hidden, marker, ListEnded()])
+            self.status.synced = True
+            await self._list_done()
+        if self.status.forbidden != verb:
+            log.warning(
+                "missing permission: the operator may choose nodes that kube-scheduler refuses",
+                permission=f"{verb} {self.kind.resource}",
+                remedy="apply the ClusterRole sharing-affinity-operator of this version",
+            )
+        self.status.forbidden, self.status.problem, self._away = verb, "", True
+        self._heard()
+
+    def _seen_again(self) -> list[Change]:
+        if self.status.forbidden != "list":
+            return []
+        log.info("permission granted", permission=f"list {self.kind.resource}")
+        self.status.forbidden = ""
+        return [Removal(unseen.KIND, "", self.kind.kind, "")]
 
     async def _list(self) -> None:
         self._relist.clear()
@@ -386,7 +424,7 @@ class Reflector:
             if page is not None:
                 page.cancel()
         gone = self.known.end(answer["metadata"]["resourceVersion"])
-        await self._deliver(self.kind, [*gone, ListEnded()])
+        await self._deliver(self.kind, [*gone, *self._seen_again(), ListEnded()])
         self.delivered = self.known.resource_version
         self.status.served, self.status.problem, self.status.listed_from = True, "", begun
         self._away = False
@@ -415,7 +453,7 @@ class Reflector:
                 self._heard()
                 if event is None:
                     self.status.watches += 1
-                    self.status.problem = ""
+                    self.status.problem = self.status.forbidden = ""
                     continue
                 if event["type"] == "ERROR":
                     raise _in_stream(event["object"])

@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any
 
+from sharing_affinity.api.unseen import marker
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import (
-    ADVISORY,
     BUDGETS,
     CLAIMS,
     DRIVERS,
@@ -28,6 +28,8 @@ from sharing_affinity.runtime.kube.kinds import (
     SLICES,
     STORAGE,
     TAINT_RULES,
+    VOLUME_CLAIMS,
+    VOLUMES,
     Kind,
 )
 from sharing_affinity.runtime.kube.reflector import PAGE, Change, ListBegun, ListEnded, Reflector, Upsert
@@ -131,16 +133,20 @@ async def look(client: Client, kinds: Iterable[Kind], namespace: str) -> Sight:
         return None, []
 
     kinds = tuple(kinds)
-    asked = await served(client, (kind for kind in kinds if kind not in ADVISORY))
+    asked = await served(client, (kind for kind in kinds if not kind.advisory))
     found = await asyncio.gather(*map(seen, asked))
     pods = [raw["spec"] for _, objects in found for raw in objects if raw["kind"] == "Pod"]
     advisory = await served(client, (kind for kind in _advisory_for(pods) if kind in kinds))
     asked += advisory
     found += await asyncio.gather(*map(seen, advisory))
+    unseen = [kind or wanted for wanted, (kind, _) in zip(asked, found, strict=True) if kind is not wanted]
+    # The objects of its own namespace are enough for a pod, except for storage capacity.
+    unknown = [kind for kind in unseen if not kind.within or kind.kind == "CSIStorageCapacity"]
+    markers = [marker(kind.kind) for kind in unknown if kind.advisory or kind in (VOLUMES, VOLUME_CLAIMS)]
     return Sight(
-        [raw for _, objects in found for raw in objects],
+        [raw for _, objects in found for raw in objects] + markers,
         tuple(kind for kind, _ in found if kind is not None),
-        tuple(kind or wanted for wanted, (kind, _) in zip(asked, found, strict=True) if kind is not wanted),
+        tuple(unseen),
     )
 
 
