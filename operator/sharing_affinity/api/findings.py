@@ -226,6 +226,31 @@ class Cause(Enum):
         "delete the pod",
         Actor.OWNER,
     )
+    MISSING_PVC = (
+        "PersistentVolumeClaim {claim} does not exist",
+        "create it, or wait for its controller",
+        Actor.OWNER,
+    )
+    DELETED_PVC = (
+        "PersistentVolumeClaim {claim} is being deleted",
+        "create it again when it is gone",
+        Actor.OWNER,
+    )
+    LOST_PVC = (
+        "PersistentVolumeClaim {claim} is bound to PersistentVolume {volume}, which does not exist",
+        "restore the volume, or recreate the claim",
+        Actor.ADMINISTRATOR,
+    )
+    FOREIGN_PVC = (
+        "PersistentVolumeClaim {claim} was not created for this pod's ephemeral volume",
+        "delete the claim, or rename the volume",
+        Actor.OWNER,
+    )
+    UNBOUND_PVC = (
+        "PersistentVolumeClaim {claim} is not bound",
+        "see its Events with `kubectl describe pvc {claim}`",
+        Actor.OWNER,
+    )
     # A device, or all devices of a node.
     NO_KEYS = (
         "claim has no value for sharing affinity key {keys}",
@@ -333,6 +358,41 @@ class Cause(Enum):
     VOLUME_AFFINITY = (
         "node(s) had volume node affinity conflict",
         "use a volume that the nodes with matching devices can reach",
+        Actor.OWNER,
+    )
+    VOLUME_ZONE = (
+        "node(s) had no available volume zone",
+        "use a volume in a zone with matching devices",
+        Actor.OWNER,
+    )
+    NO_VOLUME = (
+        "node(s) didn't find available persistent volumes to bind",
+        "add a PersistentVolume for a node with matching devices, or check the StorageClass",
+        Actor.ADMINISTRATOR,
+    )
+    NO_STORAGE = (
+        "node(s) did not have enough free storage",
+        "ask for a smaller volume, or add storage",
+        Actor.OWNER,
+    )
+    NO_CSI_DRIVER = (
+        "node(s) without CSI driver {driver}",
+        "run the CSI driver on the nodes with matching devices",
+        Actor.ADMINISTRATOR,
+    )
+    VOLUME_LIMIT = (
+        "node(s) exceed max volume count",
+        "wait until volumes are detached, or add nodes",
+        Actor.NOBODY,
+    )
+    VOLUME_IN_USE = (
+        "node(s) unavailable because another pod uses a ReadWriteOncePod volume of this pod",
+        "wait until that pod is gone",
+        Actor.OWNER,
+    )
+    DISK_IN_USE = (
+        "node(s) had no available disk",
+        "wait until the other pod with this disk is gone",
         Actor.OWNER,
     )
     POD_AFFINITY = ("node(s) didn't match pod affinity rules", "check the pod's affinity", Actor.OWNER)

@@ -1,0 +1,29 @@
+"""The storage objects of a cluster, as the volume checks look them up."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from sharing_affinity.api import Node, Volume, VolumeClaim
+from sharing_affinity.api.storage import Attachment, CSIDriver, CSINode, StorageCapacity, StorageClass
+from sharing_affinity.nodes.volumes.reach import ReachIndex
+from sharing_affinity.nodes.volumes.supply import Supply
+from sharing_affinity.nodes.volumes.users import Key, VolumeUsers
+
+
+class Inventory:
+    def __init__(self, nodes: Mapping[str, Node], users: VolumeUsers) -> None:
+        self.users = users
+        self.volumes: dict[str, Volume] = {}
+        self.claims: dict[Key, VolumeClaim] = {}
+        self.classes: dict[str, StorageClass] = {}
+        self.drivers: dict[str, CSIDriver] = {}
+        self.csi_nodes: dict[str, CSINode] = {}
+        self.attachments: dict[str, list[Attachment]] = {}
+        """By node."""
+        self.capacities: ReachIndex[StorageCapacity] = ReachIndex(
+            lambda capacity: (capacity.largest_volume, f"{capacity.meta.namespace}/{capacity.meta.name}")
+        )
+        self.supply = Supply(nodes, self.claims, users)
+        self.unseen: set[str] = set()
+        """The kinds whose objects are unknown. They exclude no node, because kube-scheduler checks again."""
