@@ -6,12 +6,17 @@ N nodes with 8 shareable NICs of 16 slots each; 10,000 allocated claims (as many
 values of one key on 70 % of the devices; then pods with one claim, one request, values in turn, each decided,
 assumed and seen allocated. ``--go`` times the structured allocator of kube-scheduler in the same run and in
 the same worlds: all ResourceSlices and allocated claims given, one node a call.
+
+The nodes are in 3 zones, and 10 pods run on each. All pods have requests, and each placed pod is bound. After
+the plain pods come replicas, 20 of each ReplicaSet. They prefer a tenth of the nodes, the nodes of another
+app, and nodes without a replica. Some have default spreading, some a soft constraint for zones and hosts.
 """
 
 from __future__ import annotations
 
 import argparse
 import gc
+import itertools
 import json
 import os
 import random
@@ -20,7 +25,7 @@ import statistics
 import sys
 import time
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
@@ -35,9 +40,16 @@ JSON = dict[str, Any]
 VALUES = [f"subnet-{i}" for i in range(8)]
 SLOTS = 16
 DEVICES = 8
+RUNNING = 10
+REPLICAS = 20
+ZONE, HOST = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
+PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+CONTAINERS = [{"name": "main", "resources": {"requests": {"cpu": "250m", "memory": "512Mi"}}}]
 TARGETS = {
     "decision p50 over the Go call in the same world, at 1,000 nodes": 10.0,
     "decision p50 at 1,000 nodes, ms": 0.5,
+    "decision p50 at 5,000 nodes, ms": 0.5,
+    "replica p50 at 1,000 and 5,000 nodes, ms": 3.0,
     "decision p99 at 1,000 nodes, ms": 3.0,
     "p50 at 5,000 over 100 nodes": 2.0,
     "rebuild of 10,000 claims, s": 1.5,
@@ -46,11 +58,16 @@ TARGETS = {
 }
 
 
+def node_name(index: int) -> str:
+    return f"node-{index:05}"
+
+
 def cluster(nodes: int) -> Iterator[JSON]:
     yield objects.device_class()
     for index in range(nodes):
-        name = f"node-{index:05}"
-        yield objects.node(name, allocatable={"cpu": "64", "memory": "256Gi", "pods": "250"})
+        name = node_name(index)
+        labels = {ZONE: f"zone-{index % 3}", "disk": "hdd" if index % 10 else "ssd"}
+        yield objects.node(name, labels, allocatable={"cpu": "64", "memory": "256Gi", "pods": "250"})
         yield objects.metadata_slice(pool=name)
         yield device_slice(name)
 
@@ -85,6 +102,50 @@ def held(nodes: int, claims: int) -> Iterator[JSON]:
         yield objects.allocated(raw, device, pool=node, share=str(uuid.UUID(int=index)))
 
 
+def running(nodes: int) -> Iterator[JSON]:
+    """Pods without claims, in apps of `REPLICAS` pods."""
+    for index in range(nodes * RUNNING):
+        pod = objects.pod(
+            f"running-{index}", containers=CONTAINERS, resourceClaims=[], nodeName=node_name(index % nodes)
+        )
+        pod["metadata"]["labels"] = {"app": f"app-{index // REPLICAS}"}
+        yield pod
+
+
+def plain(count: int) -> Iterator[JSON]:
+    for index in range(count):
+        yield claim(f"new-{index}", VALUES[index % len(VALUES)])
+        yield objects.pod(f"new-{index}", containers=CONTAINERS)
+
+
+def replicas(count: int, spreading: str) -> Iterator[JSON]:
+    """ReplicaSets with their claims and pods. ``spreading`` is default or soft."""
+    for index in range(count):
+        number = index // REPLICAS
+        app = f"{spreading}-{number}"
+        name, selector = f"{app}-{index}", {"matchLabels": {"app": app}}
+        kind, meta = {"apiVersion": "apps/v1", "kind": "ReplicaSet"}, objects.meta(app, "default")
+        if index % REPLICAS == 0:
+            yield {**kind, "metadata": meta, "spec": {"selector": selector}}
+        pod = objects.pod(name, containers=CONTAINERS, affinity=preferences(f"app-{number}", app))
+        owner = {**kind, "name": app, "uid": meta["uid"], "controller": True}
+        pod["metadata"].update(labels={"app": app}, ownerReferences=[owner])
+        if spreading == "soft":
+            soft = {"maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": selector}
+            pod["spec"]["topologySpreadConstraints"] = [{**soft, "topologyKey": key} for key in (ZONE, HOST)]
+        yield claim(name, VALUES[number % len(VALUES)])
+        yield pod
+
+
+def preferences(near: str, apart: str) -> JSON:
+    ssd = {"matchExpressions": [{"key": "disk", "operator": "In", "values": ["ssd"]}]}
+    affinity = {"nodeAffinity": {PREFERRED: [{"weight": 50, "preference": ssd}]}}
+    for field, app in (("podAffinity", near), ("podAntiAffinity", apart)):
+        term = {"topologyKey": HOST, "labelSelector": {"matchLabels": {"app": app}}}
+        affinity[field] = {PREFERRED: [{"weight": 50, "podAffinityTerm": term}]}
+    return affinity
+
+
 def memory_mib() -> float:
     with open("/proc/self/statm") as statm:  # noqa: PTH123 - a kernel file
         return int(statm.read().split()[1]) * resource.getpagesize() / 2**20
@@ -115,8 +176,10 @@ def measure(nodes: int, claims: int, decisions: int, with_go: bool) -> dict[str,
     rebuilt = time.perf_counter()
     gc.collect()
     used = memory_mib() - before
+    for raw in running(nodes):
+        engine.observe(Applied(raw))
     with upstream(nodes, claims) if with_go else nullcontext() as beside:
-        times, calls = decide(engine, decisions, beside)
+        times, calls = decide(engine, plain(decisions), beside)
         again = decide_again(engine)
     row = {
         "nodes": nodes,
@@ -130,25 +193,33 @@ def measure(nodes: int, claims: int, decisions: int, with_go: bool) -> dict[str,
         "again ms": again * 1e3,
         "MiB": used,
     }
+    for spreading in ("default", "soft"):
+        times, _ = decide(engine, replicas(max(REPLICAS, decisions // 5), spreading), None)
+        row[f"{spreading} ms"] = statistics.median(times) * 1e3
+        row[f"{spreading} p99"] = statistics.quantiles(times, n=100)[98] * 1e3
     if beside is not None:
         row |= {"go ms": statistics.median(calls), "again go": beside.again, "go new ms": beside.anew}
         row |= {"p50/go": row["p50 ms"] / row["go ms"], "again/go": row["again ms"] / row["again go"]}
     return row
 
 
-def decide(engine: Engine, decisions: int, beside: Upstream | None) -> tuple[list[float], list[float]]:
-    """Seconds of each decision. Each decision is assumed and observed before the next.
+def decide(
+    engine: Engine, arriving: Iterable[JSON], beside: Upstream | None
+) -> tuple[list[float], list[float]]:
+    """Seconds of each decision. A pod arrives right after its claim, and is bound before the next.
 
     With ``beside`` also the milliseconds of its allocator for the chosen node, in turns, so that both are
     measured at the same speed of the machine.
     """
     times, calls = [], []
-    for index in range(decisions):
-        name = f"new-{index}"
-        raw = ask(engine, name, VALUES[index % len(VALUES)])
+    for before, raw in itertools.pairwise(itertools.chain([{}], arriving)):
+        engine.observe(Applied(raw))
+        if raw["kind"] != "Pod":
+            continue
+        extract(engine)
         while True:
             started = time.perf_counter()
-            decision = engine.decide(("default", name), 1.0, new_uuid)
+            decision = engine.decide(("default", raw["metadata"]["name"]), 1.0, new_uuid)
             times.append(time.perf_counter() - started)
             if isinstance(decision, Placed):
                 break
@@ -156,28 +227,28 @@ def decide(engine: Engine, decisions: int, beside: Upstream | None) -> tuple[lis
             extract(engine)
         if beside is not None:
             calls.append(beside.call(decision.node))
-        engine.assume(decision)
-        write = decision.writes[0]
-        note = {"sharingaffinity.dev/allocation": records.encode(write.record)}
-        version = str(int(raw["metadata"]["resourceVersion"]) + 1)
-        raw["metadata"].update(resourceVersion=version, annotations=note)
-        raw["status"] = {"allocation": write.allocation}
-        engine.observe(Applied(raw))
+        bind(engine, decision, before, raw)
     return times, calls
 
 
-def ask(engine: Engine, name: str, value: str) -> JSON:
-    """A new claim, returned, and the pod that wants it; all is extracted and looked up."""
-    raw = claim(name, value)
-    engine.observe(Applied(raw))
-    engine.observe(Applied(objects.pod(name)))
-    extract(engine)
-    return raw
+def bind(engine: Engine, decision: Placed, its_claim: JSON, pod: JSON) -> None:
+    """Show the engine what follows a decision."""
+    engine.assume(decision)
+    write = decision.writes[0]
+    its_claim["metadata"]["annotations"] = {"sharingaffinity.dev/allocation": records.encode(write.record)}
+    its_claim["status"] = {"allocation": write.allocation, "reservedFor": [write.reserved_for]}
+    pod["spec"]["nodeName"] = decision.node
+    pod["status"]["conditions"] = [{"type": "PodScheduled", "status": "True"}]
+    for raw in (its_claim, pod):
+        raw["metadata"]["resourceVersion"] = str(int(raw["metadata"]["resourceVersion"]) + 1)
+        engine.observe(Applied(raw))
 
 
 def decide_again(engine: Engine, repeat: int = 1000) -> float:
     """Mean seconds of one and the same decision, made again and again: it changes nothing."""
-    ask(engine, "again", VALUES[0])
+    engine.observe(Applied(claim("again", VALUES[0])))
+    engine.observe(Applied(objects.pod("again", containers=CONTAINERS)))
+    extract(engine)
     started = time.perf_counter()
     for _ in range(repeat):
         assert isinstance(engine.decide(("default", "again"), 1.0, new_uuid), Placed)
@@ -246,11 +317,11 @@ def main(argv: Sequence[str]) -> int:
     if args.output == "json":
         print(json.dumps(content, indent=2))
         return 0
-    print("  ".join(f"{name:>10}" for name in rows[0]))
+    print("  ".join(f"{name:>11}" for name in rows[0]))
     for row in rows:
         print(
             "  ".join(
-                f"{value:>10.3f}" if isinstance(value, float) else f"{value:>10}" for value in row.values()
+                f"{value:>11.3f}" if isinstance(value, float) else f"{value:>11}" for value in row.values()
             )
         )
     return 0

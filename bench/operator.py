@@ -8,7 +8,10 @@ have the client limits they have in clusters; ``--raised-limits`` shows what the
 allocated claims are written and a fresh operator is started: time until it is ready, beside a bare paged
 list with decoding of the same claims, its memory, and what it costs when nothing happens.
 
-Targets: at least the stock rate, with raised limits 0.95 of it; ready after at most 4 times the bare list
+With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
+of another checkout takes its turns too, with this checkout's libraries and manifests.
+
+Targets: at least the stock rate, and 0.9 of the other checkout's; ready after at most 4 times the bare list
 and under 250 MiB. Exit code 1 when one is missed.
 """
 
@@ -23,6 +26,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -31,6 +35,7 @@ from harness.operator import ACCOUNT, SUBNET, SYSTEM, Process, Site, eventually
 
 from e2e import local, paths, processes
 from e2e.cluster import Cluster
+from e2e.controlplane import FEW_CONTROLLERS
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import CLAIMS
@@ -39,6 +44,8 @@ from sharing_affinity.runtime.kube.snapshot import pages
 
 ROOT = Path(__file__).parent.parent
 SUBNETS = 40
+REPLICAS = 25
+TARGETS = {"stock": 1.0, "other": 0.9}
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
 
@@ -63,35 +70,38 @@ def main(argv: Sequence[str]) -> int:
         action="store_true",
         help="1000 requests/s and more for scheduler and operator, instead of 50 for each",
     )
+    parser.add_argument(
+        "--deployments", action="store_true", help=f"make the pods by Deployments of {REPLICAS}"
+    )
+    parser.add_argument(
+        "--other", type=checkout, metavar="CHECKOUT", help="run its operator in turns as well"
+    )
     args = parser.parse_args(argv)
+    replicating = ("deployment-controller", "replicaset-controller") if args.deployments else ()
     cluster = local.up(
-        local.Options(name=f"bench-{os.getpid()}", nodes=0, scheduler_qps=1000 if args.raised_limits else 50)
+        local.Options(
+            name=f"bench-{os.getpid()}",
+            nodes=0,
+            scheduler_qps=1000 if args.raised_limits else 50,
+            controllers=(*FEW_CONTROLLERS, *replicating),
+        )
     )
     try:
         cluster.kubectl("apply", "--server-side", "-k", str(ROOT / "manifests/overlays/local"))
         for number in range(args.nodes):
-            cluster.add_node(f"node-{number:02}", allocatable={"cpu": "640", "pods": "1000"})
+            zone = {"topology.kubernetes.io/zone": f"zone-{number % 3}"}
+            cluster.add_node(f"node-{number:02}", labels=zone, allocatable={"cpu": "640", "pods": "1000"})
         return asyncio.run(run(cluster, args))
     finally:
         cluster.down()
 
 
 async def run(cluster: Cluster, args: argparse.Namespace) -> int:
-    missed = []
+    missed: list[str] = []
     async with Client(Login(str(cluster.kubeconfig))) as admin:
         bench = Bench(cluster, admin, args)
-        rates: dict[str, list[float]] = {"stock": [], "operator": []}
-        for pair in range(args.pairs):
-            for kind in ("stock", "operator"):
-                figures = await bench.throughput(kind, f"{kind}-{pair}")
-                rates[kind].append(figures["rate"])
-                show(kind, figures)
         if args.pairs:
-            ratio = median(rates["operator"]) / median(rates["stock"])
-            target = 0.95 if args.raised_limits else 1.0
-            print(f"operator/stock, medians of {args.pairs}: {ratio:.2f} (target {target})")
-            if ratio < target:
-                missed.append("throughput")
+            missed += await compare(bench, args)
         if args.claims:
             figures = await bench.restart(args.claims)
             show("restart", figures)
@@ -103,17 +113,55 @@ async def run(cluster: Cluster, args: argparse.Namespace) -> int:
     return 1 if missed else 0
 
 
+async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
+    """Measure pods per second in turns. Returns the missed targets."""
+    kinds = ["stock", "operator", *(["other"] if args.other else [])]
+    runs: dict[str, list[dict[str, float]]] = {kind: [] for kind in kinds}
+    for pair in range(args.pairs):
+        # The control plane changes with every run, so no kind is always the first.
+        for kind in reversed(kinds) if pair % 2 else kinds:
+            runs[kind].append(await bench.throughput(kind, f"{kind}-{pair}"))
+            show(kind, runs[kind][-1])
+    print(f"medians of {args.pairs}:")
+    for kind, rows in runs.items():
+        show(kind, {name: median(row[name] for row in rows) for name in rows[0]})
+    missed, ours = [], runs.pop("operator")
+    for kind, theirs in runs.items():
+        ratios = sorted(a["rate"] / b["rate"] for a, b in zip(ours, theirs, strict=True))
+        each = " ".join(f"{ratio:.2f}" for ratio in ratios)
+        print(f"operator/{kind}: median {median(ratios):.2f} (target {TARGETS[kind]}), pairs {each}")
+        if median(ratios) < TARGETS[kind]:
+            missed.append(f"throughput against {kind}")
+    return missed
+
+
+def checkout(text: str) -> Path:
+    """Read the argument that names another checkout."""
+    if not Path(text, "operator/sharing_affinity").is_dir():
+        raise argparse.ArgumentTypeError(f"{text} is not a checkout of this project")
+    return Path(text).resolve()
+
+
+def code_of(other: Path | None) -> tuple[str, ...]:
+    """Return the start of a command that runs the operator of another checkout."""
+    return ("env", f"PYTHONPATH={other / 'operator'}") if other else ()
+
+
 def show(what: str, figures: Mapping[str, float]) -> None:
-    print(f"{what:9} " + "  ".join(f"{name} {value:.3g}" for name, value in figures.items()), flush=True)
+    print(
+        f"{what:9} "
+        + "  ".join(f"{name} {value:.{3 if value < 999 else 6}g}" for name, value in figures.items()),
+        flush=True,
+    )
 
 
 @contextmanager
-def running(cluster: Cluster, args: argparse.Namespace) -> Iterator[Process]:
+def running(cluster: Cluster, args: argparse.Namespace, other: Path | None = None) -> Iterator[Process]:
     """``sharing-affinity run`` with its shipped settings, for the time of a block."""
     flags = ["--log-level", "info", "--fence-settle", "0"]
     if args.raised_limits:
         flags += ["--kube-api-qps", "2000", "--kube-api-burst", "2000", "--concurrency", "32"]
-    operator = Process(cluster.service_account_kubeconfig(SYSTEM, ACCOUNT), *flags)
+    operator = Process(cluster.service_account_kubeconfig(SYSTEM, ACCOUNT), *flags, wrapper=code_of(other))
     try:
         yield operator
     finally:
@@ -190,29 +238,62 @@ class Bench:
 
     async def throughput(self, kind: str, name: str) -> dict[str, float]:
         """One run in a namespace of its own: pods/s from the first pod made to the last one bound."""
-        site = await self.site(name, fenced=kind == "operator")
-        with running(self.cluster, self.args) if kind == "operator" else nullcontext() as operator:
+        site = await self.site(name, fenced=kind != "stock")
+        other = self.args.other if kind == "other" else None
+        with running(self.cluster, self.args, other) if kind != "stock" else nullcontext() as operator:
             figures = await self.measure(site, operator)
+            await self.clear(site)
         site.close()
-        # Wait for the cleanup, or it would be part of the next run.
-        await self.delete(f"/api/v1/namespaces/{name}")
-        while await self.exists(f"/api/v1/namespaces/{name}"):  # noqa: ASYNC110 - as everywhere here
-            await asyncio.sleep(0.2)
-        await asyncio.sleep(2.0)
         return figures
 
+    def workload(self, site: Site) -> tuple[list[tuple[str, Json]], list[tuple[str, Json]]]:
+        """Paths and objects: those that exist before a run, and those that start it."""
+        total = self.args.pods
+        if not self.args.deployments:
+            claims = [(site.path("claim"), self.claim(site, n)) for n in range(total)]
+            return claims, [(site.path("pod"), self.pod(n)) for n in range(total)]
+        templates, deployments = [], []
+        within = f"v1/namespaces/{site.namespace}"
+        for number, first in enumerate(range(0, total, REPLICAS)):
+            claim, pod, labels = self.claim(site, number), self.pod(number), {"app": f"p{number}"}
+            claim["spec"] = {"spec": claim["spec"]}
+            pod["spec"]["resourceClaims"] = [{"name": "nic", "resourceClaimTemplateName": f"c{number}"}]
+            spec = {
+                "replicas": min(REPLICAS, total - first),
+                "selector": {"matchLabels": labels},
+                "template": {"metadata": {"labels": labels}, "spec": pod["spec"]},
+            }
+            templates.append((f"/apis/resource.k8s.io/{within}/resourceclaimtemplates", claim))
+            deployments.append((f"/apis/apps/{within}/deployments", {**pod, "spec": spec}))
+        return templates, deployments
+
+    async def create(self, objects: Iterable[tuple[str, Json]]) -> dict[str, float]:
+        """Create objects. Returns when each was made, by name."""
+        created = {}
+
+        async def make(path: str, body: Json) -> None:
+            await self.admin.request("POST", path, body=body)
+            created[body["metadata"]["name"]] = time.monotonic()
+
+        await self.many(partial(make, path, body) for path, body in objects)
+        return created
+
+    async def clear(self, site: Site) -> None:
+        """Delete the workload and wait for its end, which would otherwise be part of the next run."""
+        apps = f"/apis/apps/v1/namespaces/{site.namespace}"
+        for path in (f"{apps}/deployments", f"{apps}/replicasets", site.path("pod"), site.path("claim")):
+            while left := (await self.admin.request("GET", path))["items"]:
+                names = [o["metadata"]["name"] for o in left if "deletionTimestamp" not in o["metadata"]]
+                await self.many(partial(self.delete, f"{path}/{name}") for name in names)
+                await asyncio.sleep(0.3)
+
     async def measure(self, site: Site, operator: Process | None) -> dict[str, float]:
-        name = site.namespace
+        name, claims, pods, total = site.namespace, site.path("claim"), site.path("pod"), self.args.pods
+        before, starting = self.workload(site)
+        await self.create(before)
         if operator is not None:
             await until("the operator to allocate", operator.allocating, operator)
-        claims = f"/apis/resource.k8s.io/v1/namespaces/{name}/resourceclaims"
-        pods = f"/api/v1/namespaces/{name}/pods"
-        total = self.args.pods
-        await self.many(
-            (lambda n=n: self.admin.request("POST", claims, body=self.claim(site, n))) for n in range(total)
-        )
         await asyncio.sleep(1.0)
-        created: dict[str, float] = {}
         # Start before the first pod, or a slow watch would miss a fast scheduler.
         observer = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "bench._observer", str(self.cluster.kubeconfig), name),
@@ -225,12 +306,7 @@ class Bench:
         await observer.stdout.readline()
         spent = self.cpu(operator)
         started = time.monotonic()
-
-        async def make(number: int) -> None:
-            await self.admin.request("POST", pods, body=self.pod(number))
-            created[f"c{number}"] = time.monotonic()
-
-        await self.many((lambda n=n: make(n)) for n in range(total))
+        created = await self.create(starting)
         making = time.monotonic() - started
         try:
             async with asyncio.timeout(300):
@@ -240,34 +316,16 @@ class Bench:
             raise RuntimeError(f"not all of {total} pods were bound within 300 s") from error
         await observer.wait()
         took = max(seen["bound"].values()) - started
-        waits = sorted(seen["allocated"][claim] - created[claim] for claim in created)
-        figures = {
-            "rate": total / took,
-            "seconds": took,
-            "making": making,
-            "p50": waits[len(waits) // 2],
-            "p99": waits[int(len(waits) * 0.99)],
-            "resumed": seen["resumed"],
-        }
+        figures = {"rate": total / took, "seconds": took, "making": making, "resumed": seen["resumed"]}
+        if not self.args.deployments:
+            waits = sorted(seen["allocated"][f"c{n}"] - created[f"p{n}"] for n in range(total))
+            figures |= {"p50": waits[len(waits) // 2], "p99": waits[int(len(waits) * 0.99)]}
         figures |= {
             f"{what} CPU ms": (now - spent[what]) * 1000 / total for what, now in self.cpu(operator).items()
         }
         if operator is not None:
             figures["MiB"] = mebibytes(operator)
-        await self.many((lambda n=n: self.delete(f"{pods}/p{n}")) for n in range(total))
-        await self.many((lambda n=n: self.delete(f"{claims}/c{n}")) for n in range(total))
-        while (await self.admin.request("GET", claims, params={"limit": "1"}))["items"]:  # noqa: ASYNC110
-            await asyncio.sleep(0.2)
         return figures
-
-    async def exists(self, path: str) -> bool:
-        try:
-            await self.admin.request("GET", path)
-        except ApiError as error:
-            if error.status != 404:
-                raise
-            return False
-        return True
 
     async def version(self, path: str) -> str:
         """Where a watch of ``path`` starts that shall miss nothing from now on."""
