@@ -19,7 +19,7 @@ from sharing_affinity.api.classes import (
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.quantity import Quantity
-from sharing_affinity.api.reader import Reader, once
+from sharing_affinity.api.reader import Reader, once, shared
 from sharing_affinity.api.record import Record
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.taints import Toleration, read_toleration
@@ -131,7 +131,7 @@ class Claim:
 
     @property
     def key(self) -> tuple[str, str]:
-        return (self.meta.namespace, self.meta.name)
+        return self.meta.key
 
 
 def parse_claim(raw: object) -> Claim:
@@ -150,9 +150,9 @@ def parse_claim(raw: object) -> Claim:
         allocation=_allocation(status.obj("allocation")) if status.has("allocation") else None,
         reserved_for=tuple(r.text("uid") for r in status.each("reservedFor")),
         record=record.decode(text) if text is not None else None,
-        pod_claim_name=annotations.get(names.POD_CLAIM_ANNOTATION, ""),
+        pod_claim_name=shared(annotations.get(names.POD_CLAIM_ANNOTATION, "")),
         unsupported=spec.unsupported,
-        finalizers=metadata.texts("finalizers"),
+        finalizers=tuple(map(shared, metadata.texts("finalizers"))),
         annotated=text is not None,
     )
 
@@ -285,7 +285,7 @@ def _allocation(reader: Reader) -> Allocation:
         results=tuple(map(_result, results)),
         configs=tuple(config for config, _ in configs),
         node_selector=_read_selector(selector) if selector is not None else None,
-        timestamp=reader.text("allocationTimestamp"),
+        timestamp=shared(reader.text("allocationTimestamp")),
         binding_conditions=any(r.items("bindingConditions") for r in results),
         unsupported=(
             *reader.unknown("devices", "nodeSelector", "allocationTimestamp"),
@@ -309,11 +309,15 @@ _read_config: Final = once(_allocated_config, "status.allocation.devices.config"
 _read_selector: Final = once(read_node_selector)
 
 
+def _consumed(result: Reader) -> Mapping[str, Quantity]:
+    amounts = result.quantities("consumedCapacity")
+    return {sys.intern(name): amount for name, amount in amounts.items() if amount.nano >= 0}
+
+
+_read_consumed: Final = once(_consumed, only={"consumedCapacity": None})
+
+
 def _result(reader: Reader) -> AllocationResult:
-    consumed = {}
-    for name, amount in reader.quantities("consumedCapacity").items():
-        if amount.nano >= 0:
-            consumed[sys.intern(name)] = amount
     return AllocationResult(
         request=sys.intern(reader.text("request")),
         driver=sys.intern(reader.text("driver", None)),
@@ -321,5 +325,5 @@ def _result(reader: Reader) -> AllocationResult:
         device=sys.intern(reader.text("device", None)),
         admin=reader.flag("adminAccess"),
         share_id=reader.text("shareID"),
-        consumed=consumed,
+        consumed=_read_consumed(reader),
     )

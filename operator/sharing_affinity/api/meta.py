@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from sharing_affinity.api.reader import Reader, once, shared
@@ -20,6 +20,11 @@ class ObjectMeta:
     resource_version: str
     created: str = ""
     deleting: bool = False
+    key: tuple[str, str] = field(init=False, repr=False, compare=False)
+    """Namespace and name. All indexes of an object share this tuple."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "key", (self.namespace, self.name))
 
 
 def _labels(metadata: Reader) -> Mapping[str, str]:

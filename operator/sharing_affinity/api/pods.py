@@ -100,7 +100,7 @@ class Pod:
 
     @property
     def key(self) -> tuple[str, str]:
-        return (self.meta.namespace, self.meta.name)
+        return self.meta.key
 
     @property
     def finished(self) -> bool:

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sharing_affinity.api.keys import KeyMap
+from sharing_affinity.api.reader import shared
 
 MAX_RECORD_LENGTH: Final = 256 * 1024
 """The API server's limit for all annotations of an object, so every stored record can be read."""
@@ -92,7 +93,7 @@ def decode(text: str) -> Record | None:
         if result is None:
             return None
         results.append(result)
-    return Record(attempt, timestamp, tuple(results))
+    return Record(attempt, shared(timestamp), tuple(results))
 
 
 def _decode_result(entry: Any) -> RecordedResult | None:
@@ -108,7 +109,8 @@ def _decode_result(entry: Any) -> RecordedResult | None:
         return None
     if not all(isinstance(k, str) and isinstance(v, str) for k, v in keys.items()):
         return None
-    return RecordedResult(request, driver, pool, device, share, tuple(sorted(keys.items())))
+    pairs = tuple(sorted((shared(name), shared(value)) for name, value in keys.items()))
+    return RecordedResult(shared(request), shared(driver), shared(pool), shared(device), share, pairs)
 
 
 def matches(record: Record, timestamp: str, results: Sequence[tuple[str, str, str, str, str]]) -> bool:

@@ -10,7 +10,9 @@ The audit also restores views that somebody deleted.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+import marshal
+import zlib
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import structlog
@@ -29,6 +31,25 @@ log = structlog.get_logger("audit")
 
 class AuditError(Exception):
     """Memory differs from the API server, and `--strict-audit` ends the process."""
+
+
+class _PackedClaims:
+    """The pages of a list, compressed while the watch catches up. Decoded, a claim takes about 8 KiB."""
+
+    def __init__(self) -> None:
+        self._pages: list[bytes | list[dict[str, Any]]] = []
+
+    def add(self, claims: list[dict[str, Any]]) -> None:
+        for raw in claims:
+            raw["metadata"].pop("managedFields", None)
+        try:
+            self._pages.append(zlib.compress(marshal.dumps(claims), 1))
+        except ValueError:  # opaque parameters can have more levels than marshal accepts
+            self._pages.append(claims)
+
+    def __iter__(self) -> Iterator[dict[str, Any]]:
+        for page in self._pages:
+            yield from marshal.loads(zlib.decompress(page)) if isinstance(page, bytes) else page
 
 
 async def run(
@@ -63,13 +84,11 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
 
     Raises `RestoredError`.
     """
-    items: list[dict[str, Any]] = []
+    items = _PackedClaims()
     delivered, version = claims.delivered, 0
     async for page in pages(client, CLAIMS):
         version = int(page["metadata"]["resourceVersion"])
-        for raw in page.get("items") or []:
-            raw["metadata"].pop("managedFields", None)
-            items.append(raw)
+        items.add(page.get("items") or [])
         await asyncio.sleep(0)
     if version < delivered:
         raise RestoredError(f"the list of claims has resourceVersion {version}, it had {delivered}")
@@ -87,7 +106,7 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
     return differences
 
 
-async def compare(controller: Controller, items: list[dict[str, Any]], version: str) -> tuple[str, ...]:
+async def compare(controller: Controller, items: Iterable[dict[str, Any]], version: str) -> tuple[str, ...]:
     """Compare the engine with a list of claims, one step at a time between the turns of the controller."""
     steps: Iterator[tuple[str, ...]] = await controller.ask(
         lambda engine: engine.audit_steps(_typed(items), version)
@@ -98,7 +117,7 @@ async def compare(controller: Controller, items: list[dict[str, Any]], version: 
     return tuple(differences)
 
 
-def _typed(items: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
+def _typed(items: Iterable[dict[str, Any]]) -> Iterator[dict[str, Any]]:
     for raw in items:
         raw["kind"], raw["apiVersion"] = CLAIMS.kind, CLAIMS.group_version
         yield raw
