@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
-from sharing_affinity.api.selectors import LabelSelector, read_label_selector
+from sharing_affinity.api.selectors import LabelSelector, Requirement, read_label_selector
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +19,7 @@ class Namespace:
 @dataclass(frozen=True, slots=True)
 class Service:
     meta: ObjectMeta
-    selector: frozenset[tuple[str, str]]
+    selector: LabelSelector
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,8 @@ def parse_namespace(raw: object) -> Namespace:
 
 def parse_service(raw: object) -> Service:
     root = Reader.document_of(raw, "Service")
-    return Service(read_meta(root), frozenset(root.obj("spec").text_map("selector").items()))
+    labels = sorted(root.obj("spec").text_map("selector").items())
+    return Service(read_meta(root), LabelSelector(tuple(Requirement(k, "In", (v,)) for k, v in labels)))
 
 
 def parse_disruption_budget(raw: object) -> DisruptionBudget:

@@ -1,12 +1,4 @@
-"""Whether a pod can run on a node, devices aside.
-
-Checked are nodeSelector and required node affinity, taints, unschedulable nodes, resources, number of pods,
-host ports, the node affinity of bound volumes, required inter-pod affinity and anti-affinity, and
-DoNotSchedule topology spread.
-
-Left to kube-scheduler are unbound volumes, volume limits, namespace selectors of inter-pod affinity,
-minDomains, and scheduler plugins.
-"""
+"""kube-scheduler's default profile, devices aside: its filters, its scores, and its choice of victims."""
 
 from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.nodes.fit import Demand as Demand

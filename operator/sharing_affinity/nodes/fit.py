@@ -6,20 +6,24 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod, Volume, VolumeClaim
-from sharing_affinity.api.core_objects import Amounts, NodeTaint
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.nodes import NodeTaint, PodToleration
+from sharing_affinity.api.resources import Amounts
 from sharing_affinity.nodes.usage import Load
 
 UNSCHEDULABLE_TAINT = NodeTaint("node.kubernetes.io/unschedulable", "", "NoSchedule")
+_EXCLUDING = ("NoSchedule", "NoExecute")
 
 
 def static_reason(pod: Pod, node: Node) -> Finding | None:
     """Why the node itself excludes the pod."""
     if node.unschedulable and not any(t.tolerates(UNSCHEDULABLE_TAINT) for t in pod.tolerations):
         return Cause.UNSCHEDULABLE()
-    if not selects(pod, node):
+    if (pod.node_selector or pod.node_affinity) and not selects(pod, node):
         return Cause.NODE_AFFINITY()
-    return Cause.NODE_TAINT() if is_repelled(pod, node) else None
+    if node.taints and is_repelled(pod, node):
+        return Cause.NODE_TAINT()
+    return None if pod.features <= node.features else Cause.NODE_FEATURES()
 
 
 def selects(pod: Pod, node: Node) -> bool:
@@ -30,11 +34,17 @@ def selects(pod: Pod, node: Node) -> bool:
     return pod.node_affinity is None or pod.node_affinity.matches(node.name, labels)
 
 
-def is_repelled(pod: Pod, node: Node, effects: Collection[str] = ("NoSchedule", "NoExecute")) -> bool:
+def is_repelled(pod: Pod, node: Node, effects: Collection[str] = _EXCLUDING) -> bool:
     """Whether a node has a taint of one of these effects that the pod does not tolerate."""
-    return any(
-        taint.effect in effects and not any(t.tolerates(taint) for t in pod.tolerations)
-        for taint in node.taints
+    return untolerated(pod.tolerations, node, effects) > 0
+
+
+def untolerated(
+    tolerations: Collection[PodToleration], node: Node, effects: Collection[str] = _EXCLUDING
+) -> int:
+    """Count the taints of these effects that no toleration matches."""
+    return sum(
+        taint.effect in effects and not any(t.tolerates(taint) for t in tolerations) for taint in node.taints
     )
 
 
@@ -73,22 +83,20 @@ class Fit(NamedTuple):
 
 def resource_fit(demand: Demand, node: Node, load: Load) -> Fit:
     """Check resources and host ports, now and without pods of lower priority."""
-    reason = _shortage(demand, node, load)
-    if reason is None or not demand.pod.preempts:
+    pod, amounts, load = demand.pod, sorted(demand.amounts.items()), load.without([demand.pod.key])
+    reason = shortage(pod, amounts, node, load)
+    if reason is None or not pod.preempts:
         return Fit(reason)
-    lower = [key for key, other in load.pods.items() if other.priority < demand.pod.priority]
-    if lower and _shortage(demand, node, load.without(lower)) is None:
-        return Fit(preempting=True)
-    return Fit(reason)
+    lower = [key for key, other in load.pods.items() if other.priority < pod.priority]
+    return Fit(reason) if shortage(pod, amounts, node, load.without(lower)) else Fit(preempting=True)
 
 
-def _shortage(demand: Demand, node: Node, load: Load) -> Finding | None:
-    pod = demand.pod
-    others = load if pod.key not in load.pods else load.without([pod.key])
+def shortage(pod: Pod, amounts: Iterable[tuple[str, int]], node: Node, others: Load) -> Finding | None:
+    """Which of ``amounts``, or which host port, the other pods do not leave to a pod."""
     # A node without allocatable comes from a hand-written file, and has enough of everything.
     if "pods" in node.allocatable and len(others.pods) + 1 > node.allocatable["pods"]:
         return Cause.TOO_MANY_PODS()
-    for name, amount in sorted(demand.amounts.items()) if node.allocatable else ():
+    for name, amount in amounts if node.allocatable else ():
         if amount + others.amounts.get(name, 0) > node.allocatable.get(name, 0):
             return Cause.INSUFFICIENT(resource=name)
     if pod.host_ports and _ports_clash(pod, others.pods.values()):

@@ -1,146 +1,189 @@
 """Required inter-pod affinity and anti-affinity, and DoNotSchedule topology spread.
 
-Namespace label selectors, minDomains and matchLabelKeys are ignored, and so are further terms of a pod with
-very many. kube-scheduler checks them again, so a wrong answer costs only a retry.
-
-The constraints of a pod are turned into topology domains once. Then only the labels of each node are needed.
+The constraints of a pod are turned into counts by topology domain once (:mod:`census`). Then only the labels
+of each node are needed. Further terms of a pod with very many are ignored: kube-scheduler checks them again,
+so a wrong answer costs only a retry.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
-from typing import Final
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import islice, takewhile
+from typing import Final, NamedTuple, TypeVar
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.affinity import PodAffinityTerm, Spread
+from sharing_affinity.api.affinity import Spread
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.nodes.fit import is_repelled, selects
-from sharing_affinity.nodes.usage import Found, Usage
+from sharing_affinity.nodes.census import MAX_TERMS, Census, Headcount, rules_of
+from sharing_affinity.nodes.domains import Topology
+from sharing_affinity.nodes.selection import NOBODY, Namespaces, Selection, selected_by
+from sharing_affinity.nodes.usage import PodKey, Usage
 
+T = TypeVar("T")
 MAX_STEPS: Final = 100_000
-"""Maximum number of kinds of pods and nodes to look at for one pod, which takes a few hundredths of a
-second."""
+"""Maximum number of pods and nodes to look at for the terms of one kind. This takes tenths of a second."""
+MAX_RULES: Final = 1000
+"""Maximum number of different terms of other pods that count for a pod."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Spread:
-    """A spread constraint: the pods that count by domain. ``own`` is 1 if the pod itself counts."""
+class Count(NamedTuple):
+    """The pods that a constraint selects, and their number in each domain."""
 
-    key: str
-    counts: Mapping[str, int]
-    own: int
-    max_skew: int
+    selection: Selection
+    topology: Topology
+    pods: Headcount
+    domains: Mapping[str, int]
+
+
+def count(census: Census, selection: Selection, topology: Topology) -> Count:
+    pods = census.headcount(selection)
+    return Count(selection, topology, pods, pods.by_domain(topology))
+
+
+def count_spread(census: Census, pod: Pod, spread: Spread, labels: frozenset[str], owner: str = "") -> Count:
+    """Count the pods for a spread constraint, on nodes with all ``labels``. An empty selector has none."""
+    requirements = spread.selector.requirements if spread.selector is not None else ()
+    selection = Selection((Namespaces((pod.meta.namespace,)),), requirements, owner, ending=False)
+    topology = Topology(
+        spread.topology_key,
+        labels,
+        frozenset(pod.node_selector.items() if spread.by_affinity else ()),
+        pod.node_affinity if spread.by_affinity else None,
+        pod.tolerations if spread.by_taints else None,
+    )
+    return count(census, selection if requirements or owner else NOBODY, topology)
+
+
+def affordable(census: Census, terms: Sequence[T]) -> Iterable[T]:
+    """The terms of a pod, until counting pods for them has taken too many steps."""
+    limit = census.steps + MAX_STEPS
+    return takewhile(lambda _: census.steps < limit, terms[:MAX_TERMS]) if terms else ()
+
+
+class _Skew(NamedTuple):
+    """A spread constraint. The emptiest domain has ``least`` pods, and the pod's may have ``lead`` more."""
+
+    counted: Count
+    least: int
+    lead: int
 
 
 class Neighbours:
-    """The constraints between one pod and all others."""
+    """The required constraints between one pod and all others.
 
-    def __init__(self, pod: Pod, usage: Usage, nodes: Mapping[str, Node]) -> None:
-        self._pod, self._usage, self._nodes = pod, usage, nodes
-        self._steps = MAX_STEPS
-        self._wanted, self._anywhere = self._find_wanted()
-        self._unwanted = [
-            (term.topology_key, self._domains(term, self._selected(term)))
-            for term in pod.pod_anti_affinity
-            if self._is_judged(term)
+    ``census`` has the pods of ``usage`` without this one. If it is missing, they are counted now.
+    """
+
+    def __init__(
+        self, pod: Pod, usage: Usage, nodes: Mapping[str, Node], census: Census | None = None
+    ) -> None:
+        self._pod, self._census = pod, census or _census_around(pod, usage, nodes)
+        self.rules = list(islice(self._census.rules_about(pod), MAX_RULES))
+        """The terms of other pods that select this pod."""
+        self.wanted = self._find_wanted()
+        self._unwanted = list(self._find_unwanted())
+        self._repelled = [
+            (rule, pods.by_domain(Topology(rule.topology_key)))
+            for rule, pods in self.rules
+            if rule.weight is None
         ]
-        self._repelled = set(self._find_repelled())
-        self._spread = list(self._find_spread())
+        self._skews = list(self._find_skews())
+        self.matter = bool(self.wanted or self._unwanted or self._repelled or self._skews)
 
-    def reason(self, node: Node) -> Finding | None:
-        """Why the pod cannot run on a node."""
-        for key, domains in self._wanted:
-            domain = node.labels.get(key)
-            if domain is None or not (self._anywhere or domain in domains):
-                return Cause.POD_AFFINITY()
-        for key, domains in self._unwanted:
-            if node.labels.get(key) in domains:
+    def reason(self, node: Node, evicted: Collection[Pod] = ()) -> Finding | None:
+        """Why the pod cannot run on a node, even if the ``evicted`` pods leave that node."""
+        labels = node.labels
+        if self.wanted and not self._has_company(labels, evicted):
+            return Cause.POD_AFFINITY()
+        for counted in self._unwanted:
+            if self._left(counted, labels, evicted):
                 return Cause.POD_ANTI_AFFINITY()
-        for key, repelled in self._repelled:
-            if node.labels.get(key) == repelled:
+        for rule, domains in self._repelled:
+            here = domains.get(labels[rule.topology_key], 0) if rule.topology_key in labels else 0
+            if here and here > sum(theirs == rule for pod in evicted for theirs in rules_of(pod)):
                 return Cause.EXISTING_ANTI_AFFINITY()
-        for spread in self._spread:
-            domain = node.labels.get(spread.key)
-            if domain is None:
+        for counted, least, lead in self._skews:
+            if counted.topology.key not in labels:
                 return Cause.SPREAD_LABEL()
-            least = min(spread.counts.values(), default=0)
-            if spread.counts.get(domain, 0) + spread.own - least > spread.max_skew:
+            if self._left(counted, labels, evicted) > least + lead:
                 return Cause.SPREAD()
         return None
 
-    def _is_judged(self, term: PodAffinityTerm) -> bool:
-        return not term.namespace_labels and self._steps > 0
+    def is_full(self, domains: Mapping[str, str]) -> bool:
+        """Whether a spread constraint excludes all nodes with these labels."""
+        return any(self._left(counted, domains, ()) > least + lead for counted, least, lead in self._skews)
 
-    def _find_wanted(self) -> tuple[list[tuple[str, frozenset[str]]], bool]:
-        """For each affinity term, the domains with a pod that all terms select.
+    def needs_bind(self, node: Node, is_binding: Callable[[PodKey], bool]) -> bool:
+        """Whether kube-scheduler may refuse the node if it tries this pod before those placed earlier."""
+        for counted in self.wanted:
+            binding = self._binding(counted, is_binding)[node.labels[counted.topology.key]]
+            if binding and binding == self._left(counted, node.labels, ()):
+                return True
+        for counted, _, lead in self._skews:
+            here = self._left(counted, node.labels, ())
+            for domain, binding in self._binding(counted, is_binding).items():
+                if (
+                    domain != node.labels[counted.topology.key]
+                    and here > counted.domains[domain] - binding + lead
+                ):
+                    return True
+        return False
 
-        The second value is true if the pod can go anywhere, because it is the first of a group that selects
-        itself.
-        """
-        pod = self._pod
-        terms = [term for term in pod.pod_affinity if self._is_judged(term)]
-        if not terms:
-            return [], False
-        own = pod.meta.namespace
-        matching = [
-            (kind, counts)
-            for kind, counts in self._selected(terms[0])
-            if all(_selects(term, own, kind.namespace, dict(kind.labels)) for term in terms[1:])
-        ]
-        wanted = [(term.topology_key, self._domains(term, matching)) for term in terms]
-        first = not any(domains for _, domains in wanted)
-        return wanted, first and all(_selects(term, own, own, pod.labels) for term in terms)
+    def _binding(self, counted: Count, is_binding: Callable[[PodKey], bool]) -> Counter[str]:
+        nodes = self._census.nodes
+        names = (name for key, name in counted.pods.coming.items() if name in nodes and is_binding(key))
+        return Counter(d for name in names if (d := counted.topology.group_of(nodes[name])) is not None)
 
-    def _find_repelled(self) -> Iterator[tuple[str, str]]:
-        """The domains that the anti-affinity of other pods excludes."""
-        pod = self._pod
-        for kind, counts in self._usage.repelling(pod):
-            for term in kind.repels:
-                self._steps -= 1
-                if self._is_judged(term) and _selects(term, kind.namespace, pod.meta.namespace, pod.labels):
-                    for domain in self._domains(term, [(kind, counts)]):
-                        yield term.topology_key, domain
+    def _left(self, counted: Count, labels: Mapping[str, str], evicted: Collection[Pod]) -> int:
+        """The selected pods that stay in the domain of a node."""
+        key = counted.topology.key
+        here = counted.domains.get(labels[key], 0) if key in labels else 0
+        if here and evicted:
+            here -= sum(counted.selection.includes(pod, self._census.namespaces) for pod in evicted)
+        return here
 
-    def _domains(self, term: PodAffinityTerm, found: Iterable[Found]) -> frozenset[str]:
-        domains = set()
-        for _, counts in found:
-            self._steps -= len(counts)
-            for name in counts:
-                node = self._nodes.get(name)
-                if node is not None and term.topology_key in node.labels:
-                    domains.add(node.labels[term.topology_key])
-        return frozenset(domains)
+    def _has_company(self, labels: Mapping[str, str], evicted: Collection[Pod]) -> bool:
+        """Whether the required affinity holds. The first pod of a group that selects itself needs none."""
+        if any(counted.topology.key not in labels for counted in self.wanted):
+            return False
+        left = [self._left(counted, labels, evicted) for counted in self.wanted]
+        if any(left):
+            return all(left)
+        first = all(counted.domains.keys() <= {labels[counted.topology.key]} for counted in self.wanted)
+        return first and self.wanted[0].selection.includes(self._pod, self._census.namespaces)
 
-    def _selected(self, term: PodAffinityTerm) -> Iterator[Found]:
-        """The other pods that a term selects."""
-        namespaces = None if term.all_namespaces else term.namespaces or (self._pod.meta.namespace,)
-        for kind, counts in self._usage.around(self._pod, namespaces):
-            self._steps -= 1
-            if term.selector is not None and term.selector.matches(dict(kind.labels)):
-                yield kind, counts
+    def _find_wanted(self) -> list[Count]:
+        """Count the pods that all affinity terms select, for the topology of each term."""
+        terms = self._pod.pod_affinity[:MAX_TERMS]
+        if not terms or not self._census.can_judge(selection := selected_by(terms, self._pod.meta.namespace)):
+            return []
+        return [count(self._census, selection, Topology(term.topology_key)) for term in terms]
 
-    def _find_spread(self) -> Iterator[_Spread]:
-        pod, nodes = self._pod, self._nodes
-        keys = {spread.topology_key for spread in pod.spread}
-        # A node counts only if it has the keys of all constraints.
-        labelled = [n for n in nodes.values() if keys <= n.labels.keys()] if keys else []
-        for spread in pod.spread:
-            if self._steps <= 0:
-                return
-            self._steps -= len(labelled)
-            key, selector = spread.topology_key, spread.selector
-            among = {n.name for n in labelled if _counts(spread, pod, n)}
-            totals = {nodes[name].labels[key]: 0 for name in among}
-            for kind, counts in self._usage.around(pod, (pod.meta.namespace,)):
-                self._steps -= 1
-                if kind.ending or selector is None or not selector.matches(dict(kind.labels)):
-                    continue
-                for name, count in counts.items():
-                    if name in among:
-                        totals[nodes[name].labels[key]] += count
-            own = selector is not None and selector.matches(pod.labels)
-            yield _Spread(key, totals, int(own), spread.max_skew)
+    def _find_unwanted(self) -> Iterator[Count]:
+        for term in affordable(self._census, self._pod.pod_anti_affinity):
+            selection = selected_by((term,), self._pod.meta.namespace)
+            if self._census.can_judge(selection):
+                yield count(self._census, selection, Topology(term.topology_key))
+
+    def _find_skews(self) -> Iterator[_Skew]:
+        pod, census = self._pod, self._census
+        for spread in affordable(census, pod.spread):
+            counted = count_spread(census, pod, spread, frozenset(s.topology_key for s in pod.spread))
+            used = len(counted.domains)
+            everywhere = used >= max(spread.min_domains, 1) and used == len(
+                census.groups.by(counted.topology)
+            )
+            own = spread.selector is not None and spread.selector.matches(pod.labels)
+            yield _Skew(counted, min(counted.domains.values()) if everywhere else 0, spread.max_skew - own)
+
+
+def _census_around(pod: Pod, usage: Usage, nodes: Mapping[str, Node]) -> Census:
+    census = Census(usage, nodes, {})
+    for key, node in usage.placements().items():
+        if key != pod.key:
+            census.pod_counted(usage.load(node).pods[key], node, 1)
+    return census
 
 
 def namespaces_around(pod: Pod) -> frozenset[str]:
@@ -150,17 +193,3 @@ def namespaces_around(pod: Pod) -> frozenset[str]:
         everywhere = term.all_namespaces or term.namespace_labels
         found.update(("",) if everywhere else term.namespaces or (pod.meta.namespace,))
     return frozenset(found)
-
-
-def _selects(term: PodAffinityTerm, owner: str, namespace: str, labels: Mapping[str, str]) -> bool:
-    """Whether a term of a pod in the namespace ``owner`` selects a pod."""
-    if not term.all_namespaces and namespace not in (term.namespaces or (owner,)):
-        return False
-    return term.selector is not None and term.selector.matches(labels)
-
-
-def _counts(spread: Spread, pod: Pod, node: Node) -> bool:
-    """Whether a node counts for a spread constraint, by its inclusion policies."""
-    if spread.by_affinity and not selects(pod, node):
-        return False
-    return not (spread.by_taints and is_repelled(pod, node))

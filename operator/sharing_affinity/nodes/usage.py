@@ -1,20 +1,29 @@
 """The pods on each node, and the resources that they use. A pod counts if it is bound, nominated, or if a
-claim was allocated for it there.
-
-Pods with equal labels are counted together, because a cluster has many pods but few kinds of them."""
+claim was allocated for it there."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.affinity import PodAffinityTerm, Spread
-from sharing_affinity.api.core_objects import HostPort
+from sharing_affinity.api.pods import HostPort
+from sharing_affinity.nodes.volumes.users import VolumeUsers
 
 PodKey = tuple[str, str]
+K = TypeVar("K")
+
+
+def add(counts: dict[K, int], key: K | None, step: int) -> None:
+    """Change a count. Zeros are left out."""
+    if key is not None:
+        counts[key] = counts.get(key, 0) + step
+        if not counts[key]:
+            del counts[key]
 
 
 @dataclass(slots=True)
@@ -23,6 +32,8 @@ class Load:
 
     pods: dict[PodKey, Pod] = field(default_factory=dict)
     amounts: dict[str, int] = field(default_factory=dict)
+    scored_cpu: int = 0
+    scored_memory: int = 0
 
     def without(self, keys: Iterable[PodKey]) -> Load:
         """A copy without some pods."""
@@ -35,11 +46,15 @@ class Load:
 
     def add(self, pod: Pod) -> None:
         self.pods[pod.key] = pod
+        self.scored_cpu += pod.scored_requests[0]
+        self.scored_memory += pod.scored_requests[1]
         for name, amount in pod.requests.items():
             self.amounts[name] = self.amounts.get(name, 0) + amount
 
     def remove(self, key: PodKey) -> Pod:
         pod = self.pods.pop(key)
+        self.scored_cpu -= pod.scored_requests[0]
+        self.scored_memory -= pod.scored_requests[1]
         for name, amount in pod.requests.items():
             left = self.amounts[name] - amount
             if left:
@@ -82,9 +97,13 @@ class Usage:
     def __init__(self) -> None:
         self._loads: dict[str, Load] = {}
         self._where: dict[PodKey, str] = {}
-        self._kinds: dict[str, dict[Kind, Counter[str]]] = {}
-        """By namespace and kind, how many pods are on each node."""
-        self._repelling: dict[Kind, Counter[str]] = {}
+        self._priorities: Counter[int] = Counter()
+        self._repelling = 0
+        self.volume_users = VolumeUsers()
+        self.coming: dict[PodKey, str] = {}
+        """The pods that are not bound yet, with their nodes."""
+        self.followers: list[Callable[[Pod, str, int], None]] = []
+        """Called with a pod and the node that it came to (1) or left (-1)."""
         self.repelled_labels: Counter[str] = Counter()
         """The names of the labels that required anti-affinity of counted pods selects."""
 
@@ -103,12 +122,9 @@ class Usage:
         if node:
             self._loads.setdefault(node, Load()).add(pod)
             self._where[key] = node
-            kind = kind_of(pod)
-            counts = self._kinds.setdefault(key[0], {}).setdefault(kind, Counter())
-            counts[node] += 1
-            if kind.repels and kind not in self._repelling:
-                self._repelling[kind] = counts
-                self.repelled_labels.update(label_names(kind.repels))
+            if not pod.node_name:
+                self.coming[key] = node
+            self._count(pod, node, 1)
         return "" if same else before
 
     def drop(self, key: PodKey) -> str:
@@ -120,21 +136,35 @@ class Usage:
 
     def _remove(self, key: PodKey, node: str) -> None:
         load = self._loads[node]
-        kind = kind_of(load.remove(key))
+        pod = load.remove(key)
         if not load.pods:
             del self._loads[node]
         del self._where[key]
-        here = self._kinds[key[0]]
-        counts = here[kind]
-        counts[node] -= 1
-        if not counts[node]:
-            del counts[node]
-        if not counts:
-            del here[kind]
-            if self._repelling.pop(kind, None) is not None:
-                self.repelled_labels -= Counter(label_names(kind.repels))
-            if not here:
-                del self._kinds[key[0]]
+        self.coming.pop(key, None)
+        self._count(pod, node, -1)
+
+    def _count(self, pod: Pod, node: str, step: int) -> None:
+        add(self._priorities, pod.priority, step)
+        self.volume_users.count(pod, node if step > 0 else "")
+        if pod.pod_anti_affinity:
+            self._repelling += step
+            for name in label_names(pod.pod_anti_affinity):
+                add(self.repelled_labels, name, step)
+        for follow in self.followers:
+            follow(pod, node, step)
+
+    @contextmanager
+    def without(self, pod: Pod) -> Iterator[None]:
+        """Count a pod on no node for the time of a block."""
+        node = self.drop(pod.key)
+        try:
+            yield
+        finally:
+            self.assign(pod, node)
+
+    def has_below(self, priority: int) -> bool:
+        """Whether any counted pod has a lower priority."""
+        return min(self._priorities, default=priority) < priority
 
     @property
     def is_repelling(self) -> bool:
@@ -143,18 +173,16 @@ class Usage:
 
     def around(self, pod: Pod, namespaces: Iterable[str] | None = None) -> Iterator[Found]:
         """The other pods in some namespaces, or in all, by kind and node."""
-        for namespace in self._kinds if namespaces is None else dict.fromkeys(namespaces):
-            yield from self._others(pod, self._kinds.get(namespace, {}))
+        wanted = None if namespaces is None else set(namespaces)
+        kinds: dict[Kind, Counter[str]] = {}
+        for key, node in self._where.items():
+            if key != pod.key and (wanted is None or key[0] in wanted):
+                kinds.setdefault(kind_of(self._loads[node].pods[key]), Counter())[node] += 1
+        return iter(kinds.items())
 
     def repelling(self, pod: Pod) -> Iterator[Found]:
         """The other pods with required anti-affinity."""
-        return self._others(pod, self._repelling)
-
-    def _others(self, pod: Pod, kinds: Mapping[Kind, Counter[str]]) -> Iterator[Found]:
-        node = self._where.get(pod.key, "")
-        own = kind_of(self._loads[node].pods[pod.key]) if node else None
-        for kind, counts in kinds.items():
-            yield kind, +(counts - Counter({node: 1})) if kind == own else counts
+        return (found for found in self.around(pod) if found[0].repels)
 
     def placements(self) -> Mapping[PodKey, str]:
         return self._where

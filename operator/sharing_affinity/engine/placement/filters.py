@@ -9,13 +9,13 @@ from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.nodes import (
-    static_reason,
-    volume_reason,
-)
+from sharing_affinity.engine.state.storage import PodVolumes
+from sharing_affinity.nodes import static_reason
 
 
-def constraint(state: ClusterState, pod_claims: PodClaims, node: Node) -> Finding | None:
+def constraint(
+    state: ClusterState, pod_claims: PodClaims, node: Node, volumes: PodVolumes | None = None
+) -> Finding | None:
     """Why the pod cannot use a node: its constraints, its volumes, or claims allocated elsewhere."""
     reason = static_reason(pod_claims.pod, node)
     if reason is not None:
@@ -25,7 +25,15 @@ def constraint(state: ClusterState, pod_claims: PodClaims, node: Node) -> Findin
         selector = held.node_selector if held is not None else None
         if selector is not None and not selector.matches(node.name, node.labels):
             return Cause.CLAIM_ELSEWHERE(claim=claim.meta.name)
-    return volume_reason(pod_claims.pod, node, state.volume_claims, state.volumes)
+    return None if volumes is None else volumes.problem or volumes.reason(node)
+
+
+def has_history(state: ClusterState, pod_claims: PodClaims) -> bool:
+    """Whether `time_constraint` can exclude any node."""
+    return bool(state.node_backoff.of(pod_claims.pod)) or any(
+        claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod_claims.pod.key)
+        for claim in pod_claims.ours
+    )
 
 
 def time_constraint(

@@ -1,16 +1,14 @@
-"""The nodes that a decision tries, best first.
+"""The nodes that a decision may try.
 
 Only nodes are tried that have a matching device for the first request, clean or locked to the same keys. The
 node selector and affinity of the pod narrow the choice further.
 
-The nominated node comes first. With packing, nodes with a compatible lock follow, then all others; otherwise
-nodes come by name.
+Without scoring, the first node by name that fits wins. With scoring, :mod:`sample` draws from these lists.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain
 from typing import Final, NamedTuple
@@ -18,34 +16,27 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Claim, Device, Node, Pod, ResourceSlice
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.engine.placement.node_lists import Fitting, Names, Tier
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches
-from sharing_affinity.engine.state.node_index import NodeRooms, Wanted, has_room
+from sharing_affinity.engine.state.node_index import has_room
 from sharing_affinity.extraction import Extracted
+from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 
-_BACKOFF_TOPOLOGY: Final = ("topology.kubernetes.io/zone", "kubernetes.io/hostname")
-
-
-@dataclass(frozen=True, slots=True)
-class Fitting:
-    """The nodes of an index that may have room for a request, in order."""
-
-    nodes: NodeRooms
-    wanted: Wanted
-
-    def __iter__(self) -> Iterator[str]:
-        return (name for name in self.nodes if self.nodes.has_room(name, self.wanted))
-
-    def __contains__(self, name: object) -> bool:
-        return name in self.nodes and self.nodes.has_room(str(name), self.wanted)
-
-    def __len__(self) -> int:
-        """An upper bound."""
-        return len(self.nodes)
+_BACKOFF_TOPOLOGY: Final = (ZONE, HOSTNAME)
 
 
-Names = Fitting | NodeRooms | Sequence[str]
+class Supply(NamedTuple):
+    """The nodes for one alternative of a request: ``packed`` have a compatible lock, ``open`` a clean device.
+
+    On an open node the request locks at least ``devices``. Requests with the same ``lock`` may share them.
+    """
+
+    packed: Tier
+    open: Tier
+    lock: Hashable
+    devices: int
 
 
 class Choice(NamedTuple):
@@ -60,6 +51,8 @@ class Choice(NamedTuple):
     matching: tuple[Names, ...]
     only: Collection[str] | None
     why: Finding
+    supplies: Sequence[Sequence[Supply]] = ()
+    """By request and alternative."""
 
     def tiers(self, pack: bool) -> Iterator[tuple[str, bool]]:
         """The nodes in order, and whether each is a packed one."""
@@ -83,29 +76,46 @@ class Choice(NamedTuple):
 def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> Choice:
     """Choose the nodes for the claims of a pod."""
     only, why = _only(state, pod_claims.pod, pod_claims.allocated)
-    anchor = _anchor(pod_claims)
+    requests = pod_claims.alternatives
+    supplies = [[_supply(state, reader, pod_claims, way, only) for way in request] for request in requests]
+    anchor = next((i for i, request in enumerate(requests) if not any(w.spec.admin for w in request)), None)
     if anchor is None:
         # All requests are for admin access: any matching device will do.
         names = _all_nodes(state, pod_claims)
-        return Choice((), (names,), (names,), only, why)
-    packed: list[Names] = []
-    free: list[Names] = []
-    matching: list[Names] = []
-    for alternative in anchor:
-        for matches in alternative.matches:
-            if matches.elsewhere:
-                packed.append(_sharing_nodes(state, reader, pod_claims, alternative, matches))
-            matching.append(matches.where.nodes)
-            for (driver, extractors), openings in matches.where.openings.items():
-                pool = state.pools[next(iter(matches.sets[(driver, extractors)]))]
-                extraction = reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-                if isinstance(extraction, Extracted):
-                    free.append(Fitting(openings.clean, alternative.spec.capacity))
-                    if extraction.keys in openings.locked:
-                        packed.append(Fitting(openings.locked[extraction.keys], alternative.spec.capacity))
-    if any(matches.elsewhere for alternative in anchor for matches in alternative.matches):
-        free = matching = [sorted(state.nodes)]
-    return Choice(tuple(packed), tuple(free), tuple(matching), only, why)
+        return Choice((), (names,), (names,), only, why, supplies)
+    found = [matches for way in requests[anchor] for matches in way.matches]
+    packed = tuple(names for supply in supplies[anchor] for names in supply.packed.lists)
+    free = tuple(names for supply in supplies[anchor] for names in supply.open.lists)
+    matching = free if any(m.elsewhere for m in found) else tuple(m.where.nodes for m in found)
+    return Choice(packed, free, matching, only, why, supplies)
+
+
+def _supply(
+    state: ClusterState,
+    reader: ClaimReader,
+    pod_claims: PodClaims,
+    alternative: Alternative,
+    only: Collection[str] | None,
+) -> Supply:
+    packed: list[Fitting | Sequence[str]] = []
+    free: list[Fitting | Sequence[str]] = []
+    spec, locks = alternative.spec, set()
+    for matches in () if spec.admin else alternative.matches:
+        for extractors, pools in matches.sets.items():
+            pool = state.pools[next(iter(pools))]
+            extraction = reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
+            if not isinstance(extraction, Extracted):
+                continue
+            if extraction.keys:
+                locks.add((pool.driver, extraction.keys))
+            if (openings := matches.where.openings.get(extractors)) is not None:
+                free.append(Fitting(openings.clean, spec.capacity))
+                if extraction.keys in openings.locked:
+                    packed.append(Fitting(openings.locked[extraction.keys], spec.capacity))
+        if matches.elsewhere:
+            packed.append(_sharing_nodes(state, reader, pod_claims, alternative, matches))
+            free = [sorted(state.nodes)]
+    return Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1))
 
 
 def _sharing_nodes(
@@ -150,18 +160,6 @@ def _reaching(state: ClusterState, location: Device | ResourceSlice) -> Iterable
         name
         for name in (nodes if names is None else names & nodes.keys())
         if selector.matches(name, nodes[name].labels)
-    )
-
-
-def _anchor(pod_claims: PodClaims) -> tuple[Alternative, ...] | None:
-    """The first request without admin access."""
-    return next(
-        (
-            alternatives
-            for alternatives in pod_claims.alternatives
-            if not any(w.spec.admin for w in alternatives)
-        ),
-        None,
     )
 
 
@@ -226,19 +224,19 @@ def ordered(state: ClusterState, pod: Pod, choice: Choice, now: float) -> Iterat
     names: Iterator[tuple[str, bool]] = (
         (n, packed) for n, packed in choice.tiers(state.options.scoring) if n != first and n in nodes
     )
-    failed = state.node_backoff.of(pod)
-    if failed:
-        domains = _excluded_domains(state, pod, now)
-        listed = list(names)
-        listed.sort(
-            key=lambda entry: (
-                failed[entry[0]].times if entry[0] in failed else 0,
-                _is_near(nodes[entry[0]], domains),
-            )
-        )
-        names = iter(listed)
+    if state.node_backoff.of(pod):
+        setback = setbacks(state, pod, now)
+        names = iter(sorted(names, key=lambda entry: setback(nodes[entry[0]])))
     for name, packed in names:
         yield nodes[name], packed
+
+
+def setbacks(state: ClusterState, pod: Pod, now: float) -> Callable[[Node], tuple[int, bool]]:
+    """A sort key: how often a node refused the pod, and whether it is near one that just did."""
+    failed, domains = state.node_backoff.of(pod), _excluded_domains(state, pod, now)
+    if not failed:
+        return lambda _: (0, False)
+    return lambda node: (failed[node.name].times if node.name in failed else 0, _is_near(node, domains))
 
 
 def _excluded_domains(state: ClusterState, pod: Pod, now: float) -> set[tuple[str, str]]:

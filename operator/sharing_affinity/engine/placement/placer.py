@@ -6,9 +6,9 @@ works in this order:
 1. Read the claims (:mod:`pod_claims`). Another component may be responsible for the pod.
 2. Extract the affinity keys. An error in an extractor or a claim ends the attempt, so that the answer does
    not depend on the order of the search.
-3. Try the nodes in order (:mod:`node_order`). Skip a node that the pod cannot use (:mod:`filters`), search
-   for devices on the others (`allocator/search.py`), and take the best (:mod:`scores`).
-4. Return the allocations to write, or the reason for each node.
+3. Choose the node (:mod:`node_choice`), and its devices (`allocator/search.py`). If firstAvailable has
+   ordinary devices first, and these are free, the claim is left to kube-scheduler (:mod:`ordinary`).
+4. Return the allocations to write, or the reason for each node (:mod:`refusal`).
 
 A decision changes no state but the queues of evaluations.
 """
@@ -16,30 +16,31 @@ A decision changes no state but the queues of evaluations.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import Final
 
-from sharing_affinity.allocator import Abort, NodeError, Search, Solution
+from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import Claim, Node, Record, RecordedResult
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.reader import format_time, parse_time
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.hints import Hint, Hints
-from sharing_affinity.engine.placement import filters, scores
-from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
-from sharing_affinity.engine.placement.diagnosis import judge_node
-from sharing_affinity.engine.placement.node_order import Choice, choose, ordered
+from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.placement import bind_order, filters, node_choice, ordinary, refusal
+from sharing_affinity.engine.placement.attempt import MAX_ALL_STEPS as MAX_ALL_STEPS
+from sharing_affinity.engine.placement.attempt import MAX_STEPS as MAX_STEPS
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.contest import MAX_COMPARED as MAX_COMPARED
+from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.refusal import MANY_NODES as MANY_NODES
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.types import (
     ClaimWrite,
     Decision,
-    Diagnosis,
     Excluded,
-    NodeVerdict,
     NotServed,
     Placed,
     PodKey,
@@ -47,24 +48,8 @@ from sharing_affinity.engine.types import (
     Unplaced,
 )
 from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied
-from sharing_affinity.nodes import (
-    Demand,
-    Fit,
-    Load,
-    Neighbours,
-    namespaces_around,
-    resource_fit,
-)
-from sharing_affinity.pools import Pool, PoolId
+from sharing_affinity.pools import Pool
 
-MAX_STEPS: Final = 200_000
-"""Maximum number of devices to try on one node."""
-MAX_ALL_STEPS: Final = 500_000
-"""Maximum number of devices to try in one decision."""
-MAX_COMPARED: Final = 16
-"""Maximum number of suitable nodes to compare for packing."""
-MANY_NODES: Final = 64
-"""With more full nodes, a refused pod waits for room on any node instead of these."""
 MAX_ORDINARY: Final = 64
 """Maximum number of nodes to search for free ordinary devices before a pod is left to kube-scheduler."""
 ORDINARY_DELAY: Final = 10.0
@@ -92,21 +77,6 @@ def _author_error(pool: Pool, claim: Claim, error: SliceError | ClaimError) -> U
     return Unplaced(Reason.SLICE_ERROR, finding)
 
 
-@dataclass(slots=True)
-class _Log:
-    """Notes of one decision, for the diagnosis and the hints."""
-
-    verdicts: dict[str, NodeVerdict] = field(default_factory=dict)
-    rest: dict[Finding, int] = field(default_factory=dict)
-    retry: list[float] = field(default_factory=list)
-    steps: int = MAX_ALL_STEPS
-    neighbours: Neighbours | None = None
-    full: set[str] = field(default_factory=set)
-    """Nodes that would have room for the pod if other pods left."""
-    looks_around: bool = False
-    """Whether other pods kept the pod off a node."""
-
-
 class Placer:
     """Decides on pods."""
 
@@ -120,18 +90,27 @@ class Placer:
             pod_claims = self.reader.open(key)
             if not isinstance(pod_claims, PodClaims):
                 return pod_claims
-            problem = self.extraction_problem(pod_claims)
+            with self._state.usage.without(pod_claims.pod):
+                return self._decide(pod_claims, now, new_uuid, detail)
         except NotReady as pending:
             return Unplaced(Reason.EXTRACTION_PENDING, hints=frozenset({pending.hint}))
         except TooManySignatures:
             return Unplaced(Reason.UNSUPPORTED, Cause.TOO_MANY_SELECTORS())
+
+    def _decide(
+        self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int
+    ) -> Decision:
+        problem = self.extraction_problem(pod_claims)
         if any(map(self._state.is_unsettled, pod_claims.ours)):
             # The keys are extracted already, so the pod is not delayed further once the write is settled.
             return NotServed(Reason.WAITING, Cause.UNSETTLED())
-        decision = problem or self._place(pod_claims, now, new_uuid, detail)
-        if isinstance(decision, Unplaced) and self._is_for_scheduler(pod_claims, now):
-            finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
-            return NotServed(Reason.NOT_OURS, finding, decision.hints, now + ORDINARY_DELAY)
+        decision = (
+            problem
+            or self._prefer_ordinary(pod_claims, now, new_uuid)
+            or self._place(pod_claims, now, new_uuid, detail)
+        )
+        if isinstance(decision, Unplaced) and self._is_for_scheduler(pod_claims, now, last_hope=True):
+            return self._leave(pod_claims, now, decision.hints)
         return decision
 
     # --- affinity keys --------------------------------------------------------------------------------------
@@ -164,7 +143,9 @@ class Placer:
             first or found, key=lambda f: (f[0].id, pod_claims.ours[f[1].claim].key, str(f[2]))
         )
         # The pod may lose access to the nodes of the failing pool.
-        may_help = frozenset({hints.NODES, hints.VOLUMES} if pod_claims.pod.volumes else {hints.NODES})
+        may_help = frozenset(
+            {hints.NODES, hints.VOLUMES} if self._state.storage.of(pod_claims.pod) else {hints.NODES}
+        )
         return replace(_author_error(pool, pod_claims.ours[alternative.claim], outcome), hints=may_help)
 
     def _works_elsewhere(self, pod_claims: PodClaims, failing: Alternative) -> bool:
@@ -184,88 +165,71 @@ class Placer:
     def _witness(self, pod_claims: PodClaims, pools: Iterable[tuple[str, str]]) -> Pool | None:
         """One of these pools on a node that the pod can use."""
         state = self._state
+        volumes = state.storage.of(pod_claims.pod)
         for pool_id in sorted(pools):
             pool = state.pools[pool_id]
             names = {m.node_name for m in pool.members}
             nodes = (state.nodes[n] for n in sorted(names) if n in state.nodes) if "" not in names else None
             for node in nodes if nodes is not None else state.nodes.values():
                 here = any(np.pool.id == pool_id for np in state.pool_cache.node_pools(node))
-                if here and not filters.constraint(self._state, pod_claims, node):
+                if here and not filters.constraint(self._state, pod_claims, node, volumes):
                     return pool
         return None
 
     def misfit(self, key: PodKey) -> Finding | None:
         """Why a pod cannot run on the node that its claims select."""
         node = self._state.nodes.get(self._state.pinned_if_whole(key))
-        return (
-            filters.constraint(self._state, PodClaims(self._state.pods[key]), node)
-            if node is not None
-            else None
-        )
+        if node is None:
+            return None
+        pod = self._state.pods[key]
+        return filters.constraint(self._state, PodClaims(pod), node, self._state.storage.of(pod))
 
     # --- placing --------------------------------------------------------------------------------------------
 
     def _place(self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int) -> Decision:
-        state = self._state
+        state, attempt = self._state, self._attempt(pod_claims, now)
         if pod_claims.pod.node_name:
-            return self._repair(pod_claims, now, new_uuid)
+            return self._repair(attempt, new_uuid)
+        if attempt.volumes is not None and attempt.volumes.problem is not None:
+            return Unplaced(Reason.NO_NODE, attempt.volumes.problem, hints=frozenset({hints.VOLUMES}))
         choice = choose(state, self.reader, pod_claims)
-        log = _Log()
         try:
-            best = self._best(pod_claims, choice, now, log)
+            winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt)
         except Abort as abort:
             # Errors were found above, except for pools on nodes that the pod could not use.
             return _author_error(abort.pool, pod_claims.ours[abort.claim], abort.cause)
-        if best is None:
-            self._judge_rest(pod_claims, choice, now, log, detail)
-            retry_at = min((t for t in log.retry if t > now), default=None)
-            verdicts = tuple(log.verdicts[name] for name in sorted(log.verdicts))
-            diagnosis = Diagnosis(verdicts, len(state.nodes), tuple(log.rest.items()))
-            excluded = self._excluded(pod_claims)
+        if winner is None:
             return Unplaced(
                 Reason.NO_NODE,
-                diagnosis=diagnosis,
-                retry_at=retry_at,
-                excluded=excluded,
-                hints=self._hints(pod_claims, log),
+                diagnosis=refusal.diagnose(attempt, choice, detail),
+                retry_at=min((t for t in attempt.retry if t > now), default=None),
+                excluded=self._excluded(pod_claims),
+                hints=refusal.awaited(attempt),
             )
-        return self.placement(pod_claims, *best, now, new_uuid)
+        if not winner.victims and (waiting := bind_order.wait(attempt, winner.node)):
+            return waiting
+        placed = self.placement(pod_claims, winner.solution, winner.node, now, new_uuid)
+        if state.options.ranked:
+            placed = replace(
+                placed, ranking=node_choice.ranking(self._attempt(pod_claims, now), choice, winner)
+            )
+        return replace(placed, victims=winner.victims) if winner.victims else placed
 
-    def _repair(self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str]) -> Decision:
+    def _attempt(self, pod_claims: PodClaims, now: float) -> Attempt:
+        return Attempt(self._state, self.reader, pod_claims, now)
+
+    def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
         """A claim of a bound pod lost its allocation: allocate on the node of the pod."""
-        state, log = self._state, _Log()
-        due = state.bare.get(pod_claims.pod.key, now) + REPAIR_DELAY
+        state, pod, now = self._state, attempt.pod, attempt.now
+        due = state.bare.get(pod.key, now) + REPAIR_DELAY
         if now < due:
             return Unplaced(Reason.WAITING, retry_at=due)
-        node = state.nodes.get(pod_claims.pod.node_name)
-        solution = self._try_node(pod_claims, node, now, log) if node is not None else None
+        node = state.nodes.get(pod.node_name)
+        solution = attempt.search(node) if node is not None else None
         if node is not None and solution is not None:
-            return self.placement(pod_claims, solution, node, now, new_uuid)
-        finding = Cause.LOST_ALLOCATION(node=pod_claims.pod.node_name)
-        return Unplaced(Reason.NO_NODE, finding, hints=self._hints(pod_claims, log))
-
-    def _hints(self, pod_claims: PodClaims, log: _Log) -> Hints:
-        """The hints that a refused pod waits for."""
-        found: set[Hint] = {hints.NODES}
-        if pod_claims.pod.volumes:
-            found.add(hints.VOLUMES)
-        if pod_claims.others:
-            found.add(hints.ORDINARY_POOLS)
-        if log.looks_around:
-            around = {hints.ANYWHERE} if self._state.usage.is_repelling else namespaces_around(pod_claims.pod)
-            found |= {hints.neighbours(namespace) for namespace in around}
-        named = log.full if len(log.full) <= MANY_NODES else (hints.ANYWHERE,)
-        found |= {hints.room_on(node) for node in named}
-        for alternative in pod_claims.holding():
-            for matches in alternative.matches:
-                for (driver, _), pools in matches.sets.items():
-                    pool = self._state.pools[next(iter(pools))]
-                    keys = self.reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-                    if isinstance(keys, Extracted) and matches.where.could_serve(
-                        alternative.spec.capacity, pools
-                    ):
-                        found |= {hints.unlocked(driver), hints.shrunk(driver, keys.keys)}
-        return frozenset(found)
+            return self.placement(attempt.pod_claims, solution, node, now, new_uuid)
+        finding = Cause.LOST_ALLOCATION(node=pod.node_name)
+        return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
     def _excluded(self, pod_claims: PodClaims) -> Excluded:
         conflicts = no_keys = 0
@@ -283,150 +247,54 @@ class Placer:
                         no_keys += tally.devices
         return Excluded(conflicts, no_keys)
 
-    def _best(
-        self, pod_claims: PodClaims, choice: Choice, now: float, log: _Log
-    ) -> tuple[Solution, Node] | None:
-        """The first node that needs no new lock, or else the one that needs fewest of those compared."""
-        best: tuple[Solution, Node] | None = None
-        later: list[Node] = []
-        fitting = 0
-        single = sum(len(c.requests) for c in pod_claims.ours) == 1
-        for node, packed in ordered(self._state, pod_claims.pod, choice, now):
-            fit = self._fit(pod_claims, node, now, log)
-            if fit.reason is not None:
-                log.verdicts[node.name] = NodeVerdict(node.name, fit.reason)
-                continue
-            if fit.preempting:
-                later.append(node)
-                continue
-            solution = self._try_node(pod_claims, node, now, log)
-            if solution is None:
-                continue
-            fitting += 1
-            if best is None or scores.score(solution) > scores.score(best[0]):
-                best = (solution, node)
-            enough = fitting >= MAX_COMPARED or (single and not packed)
-            if not self._state.options.scoring or scores.score(solution) == scores.BEST or enough:
-                break
-            if node.name == pod_claims.pod.nominated_node:
-                break
-        for node in later if best is None else ():
-            solution = self._try_node(pod_claims, node, now, log)
-            if solution is not None:
-                return (solution, node)
-        return best
-
-    def _fit(self, pod_claims: PodClaims, node: Node, now: float, log: _Log) -> Fit:
-        state = self._state
-        reason = filters.constraint(self._state, pod_claims, node)
-        if reason is None:
-            if log.neighbours is None:
-                log.neighbours = Neighbours(pod_claims.pod, state.usage, state.nodes)
-            reason = log.neighbours.reason(node)
-            log.looks_around = log.looks_around or reason is not None
-        if reason is None:
-            reason, until = filters.time_constraint(self._state, pod_claims, node, now)
-            if until is not None:
-                log.retry.append(until)
-        if reason is not None:
-            return Fit(reason)
-        demand = Demand(pod_claims.pod, state.extended)
-        fit = resource_fit(demand, node, state.usage.load(node.name))
-        if fit.reason is not None and resource_fit(demand, node, Load()).reason is None:
-            log.full.add(node.name)
-        return fit
-
-    def _judge_rest(self, pod_claims: PodClaims, choice: Choice, now: float, log: _Log, detail: int) -> None:
-        """Find reasons for the nodes that were not tried: ``detail`` of them one by one. The others are
-        counted."""
-        state = self._state
-        only = choice.only
-        if only is not None:
-            # The nominated node has been tried in any case.
-            excluded = sum(n not in only and n not in log.verdicts for n in state.nodes)
-            if excluded:
-                log.rest[choice.why] = excluded
-        left = [
-            name
-            for name in sorted({n for names in choice.matching for n in names})
-            if name in state.nodes and name not in log.verdicts and (only is None or name in only)
+    def _prefer_ordinary(
+        self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str]
+    ) -> Decision | None:
+        """Decide without the claims that ask for ordinary devices first, if these are free."""
+        pod, fewer = pod_claims.pod, ordinary.ordinary_first(pod_claims)
+        if fewer is None or pod.node_name:
+            return None
+        if fewer.ours:
+            decision = self._place(fewer, now, new_uuid, 0)
+            return (
+                None
+                if isinstance(decision, Unplaced) or (isinstance(decision, Placed) and decision.victims)
+                else decision
+            )
+        # kube-scheduler may have a reason against the ordinary devices that the operator does not see.
+        times = [
+            pod.meta.created,
+            *(a.timestamp for a in map(self._state.allocation_of, pod_claims.allocated) if a),
         ]
-        for name in left[:detail]:
-            node = state.nodes[name]
-            fit = self._fit(pod_claims, node, now, log)
-            if fit.reason is not None:
-                log.verdicts[name] = NodeVerdict(name, fit.reason)
-            else:
-                self._try_node(pod_claims, node, now, log)
-        if len(left) > detail:
-            log.rest[Cause.CLOSED()] = len(left) - detail
-        none = len(state.nodes) - len(log.verdicts) - sum(log.rest.values())
-        if none > 0:
-            log.rest[Cause.NO_DEVICE()] = none
-
-    def _try_node(self, pod_claims: PodClaims, node: Node, now: float, log: _Log) -> Solution | None:
-        state = self._state
-        if log.steps <= 0:
-            log.verdicts[node.name] = NodeVerdict(node.name, Cause.NOT_SEARCHED())
+        if pod.refusal is not None and now >= (parse_time(max(times)) or now) + ORDINARY_DELAY:
             return None
-        try:
-            finding = self._others_elsewhere(pod_claims, node) if pod_claims.others else None
-            if finding is not None:
-                log.verdicts[node.name] = NodeVerdict(node.name, finding)
-                return None
-            steps = min(log.steps, MAX_STEPS)
-            problem = affinity_problem(state, self.reader, pod_claims, node, now, steps)
-            search = Search(problem, state.ledger)
-            try:
-                solution = search.run()
-            finally:
-                log.steps -= search.steps
-        except NodeError as error:
-            log.verdicts[node.name] = NodeVerdict(node.name, error.finding)
-            return None
-        if solution is None:
-            log.retry.extend(problem.unsettled.values())
-            log.verdicts[node.name] = judge_node(state, node, problem)
-        return solution
+        if self._is_for_scheduler(pod_claims, now, last_hope=False):
+            return self._leave(pod_claims, now, frozenset({hints.ORDINARY_TAKEN}))
+        return None
 
-    def _is_for_scheduler(self, pod_claims: PodClaims, now: float) -> bool:
+    def _leave(self, pod_claims: PodClaims, now: float, awaited: Hints) -> NotServed:
+        finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
+        return NotServed(Reason.NOT_OURS, finding, awaited, now + ORDINARY_DELAY)
+
+    def _is_for_scheduler(self, pod_claims: PodClaims, now: float, *, last_hope: bool) -> bool:
         """Whether kube-scheduler can place the pod, because free ordinary devices match its claims as well.
 
-        If there are such devices on too many nodes to look at, it probably can.
+        As a ``last_hope``, preemption counts, and so do too many nodes to look at.
         """
-        reach = [
-            {pool for way in alternatives for matches in way.matches for pool in matches.stock}
-            for alternatives in pod_claims.alternatives
-        ]
-        if not all(reach):
+        if not all(map(ordinary.reaches_ordinary, pod_claims.alternatives)):
             return False
-        state = self._state
-        free = {m.node_name for i in reach[0] if self._has_room(i) for m in state.pools[i].members}
-        nodes = [node for name, node in state.nodes.items() if name in free or "" in free]
-        every = replace(pod_claims, others=(*pod_claims.ours, *pod_claims.others))
-        log = _Log()
-        return len(nodes) > MAX_ORDINARY or any(
-            self._fit(pod_claims, node, now, log).reason is None
-            and self._others_elsewhere(every, node) is None
-            for node in nodes
+        attempt = self._attempt(
+            PodClaims(pod_claims.pod, (), (*pod_claims.ours, *pod_claims.others), pod_claims.allocated), now
         )
-
-    def _has_room(self, pool: PoolId) -> bool:
-        """Whether a device of the pool is unused, or can be shared."""
-        return any(
-            device.device.allow_multiple or not self._state.ledger.occupancy((*pool, device.name)).holds
-            for device in self._state.pools[pool].listed
-        )
-
-    def _others_elsewhere(self, pod_claims: PodClaims, node: Node) -> Finding | None:
-        """Why kube-scheduler could not allocate the pod's other claims on this node."""
-        try:
-            problem = ordinary_problem(self._state, pod_claims.others, node, MAX_STEPS)
-            if Search(problem, self._state.ledger).run() is None:
-                return Cause.ORDINARY_CLAIMS(claims=", ".join(c.meta.name for c in pod_claims.others))
-        except NodeError as error:
-            return error.finding
-        return None
+        nodes = ordinary.nodes_with_room(self._state, pod_claims.alternatives[0])
+        for searched, node in enumerate(
+            n for n in nodes if attempt.fits(n) or (last_hope and attempt.victims(n))
+        ):
+            if searched >= MAX_ORDINARY:
+                return last_hope
+            if attempt.search(node) is not None:
+                return True
+        return False
 
     def placement(
         self, pod_claims: PodClaims, solution: Solution, node: Node, now: float, new_uuid: Callable[[], str]

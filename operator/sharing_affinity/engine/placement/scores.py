@@ -1,15 +1,89 @@
-"""Ranks the nodes that fit a pod. Among equal scores, the first in :mod:`node_order` wins."""
+"""Scores the nodes that fit a pod, with those plugins of :mod:`sharing_affinity.nodes.scores` that apply."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from typing import Final
 
-from sharing_affinity.allocator import Solution
+from sharing_affinity.api import Node
+from sharing_affinity.api.affinity import Spread
+from sharing_affinity.api.selectors import LabelSelector
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.nodes import scores
+from sharing_affinity.nodes.domains import HOSTNAME, ZONE, Topology
+from sharing_affinity.nodes.scores import WEIGHTS, Attraction
+from sharing_affinity.nodes.selection import selected_by
+from sharing_affinity.nodes.topology import Count, affordable, count, count_spread
 
-BEST: Final = 0
-"""No node can beat this score, so a decision stops at the first node that has it."""
+_DEFAULT_SKEWS: Final = ((HOSTNAME, 3), (ZONE, 5))
+Table = dict[str, list[int]]
+"""By plugin, the weighted score of each node."""
 
 
-def score(solution: Solution) -> int:
-    """Score a node by the devices that the pod would get there. Each new lock costs a point."""
-    return -solution.new_locks
+class Scorer:
+    """What one pod prefers."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        self._attempt, self._pod = attempt, attempt.pod
+        self._surroundings = attempt.state.surroundings
+        self.spreads_by_default = not (self._pod.spread or self._pod.preferences.spread)
+        self.spread = self._default_spread() if self.spreads_by_default else self._stated_spread()
+        self.attractions = [found for found in self._find_attractions() if found.domains]
+        self.has_preferences = bool(self.spread or self.attractions or self._pod.preferences.nodes)
+
+    def table(self, nodes: Sequence[Node], choices: Sequence[Sequence[int]]) -> Table:
+        """Score nodes. ``choices`` has, for each node, the alternatives of firstAvailable that it gives."""
+        pod, state, volumes = self._pod, self._attempt.state, self._attempt.volumes
+        found: Table = {}
+        found["TaintToleration"] = (
+            scores.taint_toleration(pod, nodes) if self._surroundings.shunned else [100] * len(nodes)
+        )
+        if pod.preferences.nodes:
+            found["NodeAffinity"] = scores.node_affinity(pod, nodes)
+        if self.spread:
+            found["PodTopologySpread"] = scores.pod_topology_spread(self.spread, nodes)
+        if self.attractions:
+            found["InterPodAffinity"] = scores.inter_pod_affinity(self.attractions, nodes)
+        if any(choices):
+            found["DynamicResources"] = scores.dynamic_resources(choices)
+        loaded = [(node, state.usage.load(node.meta.name)) for node in nodes]
+        most = state.options.most_allocated
+        found["NodeResourcesFit"] = [
+            scores.node_resources_fit(pod, node, load, most) for node, load in loaded
+        ]
+        if "cpu" in pod.requests or "memory" in pod.requests:
+            found["NodeResourcesBalancedAllocation"] = [
+                scores.balanced_allocation(pod, node, load) for node, load in loaded
+            ]
+        if volumes is not None:
+            found["VolumeBinding"] = [volumes.score(node) for node in nodes]
+        return {plugin: [WEIGHTS[plugin] * score for score in column] for plugin, column in found.items()}
+
+    def _stated_spread(self) -> list[tuple[int, Count]]:
+        census, stated = self._surroundings.census, self._pod.preferences.spread
+        labels = frozenset(spread.topology_key for spread in stated)
+        return [(s.max_skew, count_spread(census, self._pod, s, labels)) for s in affordable(census, stated)]
+
+    def _default_spread(self) -> list[tuple[int, Count]]:
+        """Spread the pods that have the same controller, and that all Services of this pod select."""
+        pod, census = self._pod, self._surroundings.census
+        services = self._surroundings.services.of(pod)
+        if not services and not pod.owner:
+            return []
+        selector = LabelSelector(tuple(dict.fromkeys(r for s in services for r in s.selector.requirements)))
+        spreads = (
+            Spread(skew, key, selector, by_affinity=True, by_taints=False) for key, skew in _DEFAULT_SKEWS
+        )
+        return [(s.max_skew, count_spread(census, pod, s, frozenset(), pod.owner)) for s in spreads]
+
+    def _find_attractions(self) -> Iterator[Attraction]:
+        census = self._surroundings.census
+        for weight, term in affordable(census, self._pod.preferences.pods):
+            selection = selected_by((term,), self._pod.meta.namespace)
+            if census.can_judge(selection):
+                counted = count(census, selection, Topology(term.topology_key))
+                yield Attraction(weight, term.topology_key, counted.domains, counted.pods.by_node)
+        for rule, pods in self._attempt.neighbours.rules:
+            if rule.weight is not None:
+                key = rule.topology_key
+                yield Attraction(rule.weight, key, pods.by_domain(Topology(key)), pods.by_node)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -59,7 +59,17 @@ class NodeRooms:
             del self._names[bisect_left(self._names, name)]
 
     def has_room(self, name: str, wanted: Wanted) -> bool:
-        return any(has_room(room, wanted) for room in self._rooms[name])
+        for room in self._rooms.get(name, ()):  # noqa: SIM110 - twice as fast as any()
+            if has_room(room, wanted):
+                return True
+        return False
+
+    @property
+    def names(self) -> Sequence[str]:
+        return self._names
+
+    def among(self, names: Iterable[str]) -> Iterator[str]:
+        return filter(self._rooms.__contains__, names)
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, NodeRooms) or self._names != other._names:
@@ -95,6 +105,7 @@ class Place:
     devices: int
     locked: Mapping[KeyMap, int]
     total: Room
+    clean_devices: int = 0
 
 
 @dataclass(slots=True)
@@ -103,6 +114,7 @@ class Tally:
 
     devices: int = 0
     locked: Counter[KeyMap] = field(default_factory=Counter)
+    clean: int = 0
 
 
 @dataclass(slots=True)
@@ -147,7 +159,7 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
     """Compute the place of a pool. ``matching`` are the names of the matching devices."""
     keys: dict[KeyMap, Room] = {}
     locked: Counter[KeyMap] = Counter()
-    devices = 0
+    devices = clean_devices = 0
     clean: Room | None = None
     total: Room = {}
     driver, name, occupancy_of = pool.driver, pool.name, ledger.occupancy
@@ -160,13 +172,16 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
         occupancy = occupancy_of((driver, name, device.device.name))
         if occupancy.state is LockState.CLEAN:
             clean = whole if clean is None else _larger(clean, whole)
+            clean_devices += 1
         elif occupancy.state is LockState.LOCKED:
             locked[occupancy.keys] += 1
-            if not _is_used_up(occupancy, device):
+            if not is_used_up(occupancy, device):
                 left = _room(device.device.capacity, occupancy.consumed)
                 before = keys.get(occupancy.keys)
                 keys[occupancy.keys] = left if before is None else _larger(before, left)
-    return Place(pool.node_name, (pool.driver, pool.extractors), keys, clean, devices, locked, total)
+    return Place(
+        pool.node_name, (pool.driver, pool.extractors), keys, clean, devices, locked, total, clean_devices
+    )
 
 
 def _room(capacities: Mapping[str, Capacity], consumed: Mapping[str, Quantity]) -> Room:
@@ -193,6 +208,7 @@ def _add(here: NodeIndex, place: Place) -> None:
     if place.devices:
         tally = here.tallies.setdefault(place.extractors, Tally())
         tally.devices += place.devices
+        tally.clean += place.clean_devices
         tally.locked.update(place.locked)
     if not place.node:
         return
@@ -210,6 +226,7 @@ def _remove(here: NodeIndex, place: Place) -> None:
     if place.devices:
         tally = here.tallies[place.extractors]
         tally.devices -= place.devices
+        tally.clean -= place.clean_devices
         tally.locked -= Counter(place.locked)
         if not tally.devices:
             del here.tallies[place.extractors]
@@ -229,7 +246,7 @@ def _remove(here: NodeIndex, place: Place) -> None:
         del here.openings[place.extractors]
 
 
-def _is_used_up(occupancy: Occupancy, device: PoolDevice) -> bool:
+def is_used_up(occupancy: Occupancy, device: PoolDevice) -> bool:
     """Whether no request fits any more: the device is not shared, or a capacity is below its minimum
     request."""
     if occupancy.dedicated or not device.device.allow_multiple:

@@ -1,12 +1,86 @@
-"""The Namespaces, Services and PodDisruptionBudgets of the cluster."""
+"""What a pod has to do with other pods: namespaces, Services, PodDisruptionBudgets, and headcounts."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Generic, TypeVar
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.surroundings import (
+    DisruptionBudget,
+    Namespace,
+    Service,
+    parse_disruption_budget,
+    parse_namespace,
+    parse_service,
+)
+from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.routes import Route
+from sharing_affinity.engine.types import Changes
 from sharing_affinity.nodes import Usage
+from sharing_affinity.nodes.census import Census
+from sharing_affinity.nodes.selection import NAME_LABEL, Namespaces, Selection, SelectionIndex
+
+T = TypeVar("T", Service, DisruptionBudget)
+
+
+class Selecting(Generic[T]):
+    """Objects that select pods of their namespace. They only rank nodes, so their changes give no hints."""
+
+    def __init__(self) -> None:
+        self._objects: dict[tuple[str, str], tuple[Selection, T]] = {}
+        self._index: SelectionIndex[tuple[str, str]] = SelectionIndex()
+
+    def of(self, pod: Pod) -> list[T]:
+        """The objects that select a pod, by name. For kube-scheduler, an empty selector selects none."""
+        near = (self._objects[key][1] for key in sorted(self._index.near(pod)))
+        return [found for found in near if found.selector.matches(pod.labels)]
+
+    def apply(self, view: T, now: float) -> Changes:
+        key = (view.meta.namespace, view.meta.name)
+        changes = self.remove(key, now)
+        if view.selector.requirements:
+            selection = Selection((Namespaces(key[:1]),), view.selector.requirements)
+            self._objects[key] = (selection, view)
+            self._index.add(selection, key)
+        return changes
+
+    def remove(self, key: tuple[str, str], _now: float) -> Changes:
+        if key in self._objects:
+            self._index.remove(self._objects.pop(key)[0], key)
+        return Changes()
 
 
 class SurroundingsTracker:
+    """Applies the events of these kinds, and keeps the census in step with pods and nodes."""
+
     def __init__(self, nodes: NodeTracker, usage: Usage) -> None:
-        self.routes: dict[str, Route] = {}
+        self._namespaces: dict[str, Mapping[str, str]] = {}
+        self.services: Selecting[Service] = Selecting()
+        self.budgets: Selecting[DisruptionBudget] = Selecting()
+        self.shunned = nodes.shunned
+        self.census = Census(usage, nodes.nodes, self._namespaces)
+        usage.followers.append(self.census.pod_counted)
+        nodes.followers.append(self.census.node_changed)
+        self.routes = {
+            "Namespace": Route(parse_namespace, self._apply_namespace, self._remove_namespace),
+            "Service": Route(parse_service, self.services.apply, self.services.remove),
+            "PodDisruptionBudget": Route(parse_disruption_budget, self.budgets.apply, self.budgets.remove),
+        }
+
+    def _apply_namespace(self, namespace: Namespace, _now: float) -> Changes:
+        name = namespace.meta.name
+        labels = {**namespace.labels, NAME_LABEL: name}
+        if self._namespaces.get(name) == labels:
+            return Changes()
+        self._namespaces[name] = labels
+        return self._relabelled(name)
+
+    def _remove_namespace(self, key: tuple[str, str], _now: float) -> Changes:
+        self._namespaces.pop(key[1], None)
+        return self._relabelled(key[1])
+
+    def _relabelled(self, name: str) -> Changes:
+        self.census.namespace_changed(name)
+        return Changes(frozenset({hints.neighbours(hints.ANYWHERE)}))

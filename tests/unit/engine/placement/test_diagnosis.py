@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import re
-from functools import partial
 
 import pytest
 from harness import objects as o
 from harness.worlds import World, nics
 
-from sharing_affinity.engine.placement import placer
+from sharing_affinity.engine.placement import attempt
 
 
 def cluster(nodes: int) -> World:
@@ -31,8 +30,8 @@ def test_a_nominated_node_that_the_pod_does_not_select_counts_once() -> None:
 
 
 def test_nodes_beyond_the_search_limit_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(placer, "MAX_STEPS", 20)
-    monkeypatch.setattr(placer, "_Log", partial(placer._Log, steps=50))
+    monkeypatch.setattr(attempt, "MAX_STEPS", 20)
+    monkeypatch.setattr(attempt, "MAX_ALL_STEPS", 50)
     requests = [*(o.request(f"r{i}") for i in range(8)), o.request("never", slots="65")]
     endless = [{"distinctAttribute": f"{o.DRIVER}/index"}]
     w = cluster(6)

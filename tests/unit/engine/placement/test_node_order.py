@@ -8,9 +8,10 @@ import pytest
 from harness import objects as o
 from harness.worlds import World, devices, nics
 
-from sharing_affinity.api.selectors import LabelSelector
+from sharing_affinity.api.selectors import Requirement
 from sharing_affinity.engine import Decision, NotServed, Placed, Reason, Unplaced
-from sharing_affinity.nodes import Usage, topology
+from sharing_affinity.nodes import topology
+from sharing_affinity.nodes.census import Census
 
 JSON = dict[str, Any]
 
@@ -38,8 +39,9 @@ def in_zone(zone: str) -> JSON:
 
 
 def spread_by(key: str = "kubernetes.io/hostname", **more: Any) -> JSON:
-    """A constraint that pods of one namespace are spread evenly, whatever their labels."""
-    even = {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {}}
+    """A constraint that pods of one namespace are spread evenly, whatever their app."""
+    apps = {"matchExpressions": [{"key": "app", "operator": "Exists"}]}
+    even = {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": apps}
     return {**even, **more}
 
 
@@ -394,9 +396,9 @@ def test_a_pod_with_many_affinity_terms_does_not_delay_others(monkeypatch: pytes
     """Terms beyond the limit count as satisfied; kube-scheduler checks them again."""
     monkeypatch.setattr(topology, "MAX_STEPS", 500)
     looked_at = 0
-    matches = LabelSelector.matches
+    matches = Requirement.matches
 
-    def count(selector: LabelSelector, labels: dict[str, str]) -> bool:
+    def count(selector: Requirement, labels: dict[str, str]) -> bool:
         nonlocal looked_at
         looked_at += 1
         return matches(selector, labels)
@@ -405,13 +407,15 @@ def test_a_pod_with_many_affinity_terms_does_not_delay_others(monkeypatch: pytes
     for number in range(100):
         raw = o.pod(f"other{number}", ["none"], nodeName="node-b")
         w.show({**raw, "metadata": {**raw["metadata"], "labels": {"number": str(number)}}})
-    monkeypatch.setattr(LabelSelector, "matches", count)
-    selectors = [{"matchLabels": {"app": str(number)}} for number in range(100)]
+    monkeypatch.setattr(Requirement, "matches", count)
+    selectors = [
+        {"matchExpressions": [{"key": f"app{number}", "operator": "Exists"}]} for number in range(100)
+    ]
     terms = [{"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"} for selector in selectors]
     anti = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}
 
     assert node_of(decide(w, affinity=anti)) == "node-a"
-    assert looked_at < 1000
+    assert 0 < looked_at < 1000
 
 
 def test_a_pod_without_affinity_is_compared_only_with_anti_affinity_of_others(
@@ -425,7 +429,7 @@ def test_a_pod_without_affinity_is_compared_only_with_anti_affinity_of_others(
     def never(*_: object) -> None:
         raise AssertionError("all pods were asked for")
 
-    monkeypatch.setattr(Usage, "around", never)
+    monkeypatch.setattr(Census, "headcount", never)
     assert node_of(decide(w, "plain")) == "node-b"
     with pytest.raises(AssertionError, match="all pods"):
         decide(w, "picky", affinity=anti)

@@ -1,0 +1,36 @@
+"""Holds a pod back while its node is right only if earlier pods are bound first.
+
+kube-scheduler checks required spread and affinity against the pods that it has placed, in its own order. It
+refuses the second pod of a zone while the first pod of another zone is still in its queue.
+"""
+
+from __future__ import annotations
+
+from sharing_affinity.api import Node
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.types import NotServed, PodKey, Reason
+from sharing_affinity.nodes import namespaces_around
+
+
+def wait(attempt: Attempt, node: Node) -> NotServed | None:
+    """Return the answer for a pod that has to wait. A group is bound together, so its pods never wait."""
+    state, pod = attempt.state, attempt.pod
+    if not attempt.neighbours.matter or not state.options.bind_wait or pod.group:
+        return None
+    deadlines: list[float] = []
+
+    def is_binding(key: PodKey) -> bool:
+        claims = filter(None, (state.claims.get((key[0], entry.claim)) for entry in state.pods[key].claims))
+        times = (parse_time(found.timestamp) for found in map(state.allocation_of, claims) if found)
+        deadline = max(filter(None, times), default=0.0) + state.options.bind_wait
+        if deadline > attempt.now:
+            deadlines.append(deadline)
+        return deadline > attempt.now
+
+    if not attempt.neighbours.needs_bind(node, is_binding):
+        return None
+    awaited = frozenset(hints.neighbours(namespace) for namespace in namespaces_around(pod))
+    return NotServed(Reason.WAITING, Cause.EARLIER_BINDS(), awaited, min(deadlines))

@@ -1,0 +1,151 @@
+"""Chooses among the nodes that fit a pod: by kube-scheduler's scores, and then by :mod:`packing`.
+
+A device search costs far more than a score. So each node enters with the devices that the index promises, and
+only a node that would win is searched. If the search finds less, the nodes are ranked again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from sharing_affinity.allocator import Solution
+from sharing_affinity.api import Claim, Node
+from sharing_affinity.engine.placement import packing
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.node_order import Supply
+from sharing_affinity.engine.placement.scores import Scorer, Table
+from sharing_affinity.engine.types import NodeScore, PodKey
+
+MAX_COMPARED: Final = 16
+"""Maximum number of nodes to search only because they may need fewer new locks."""
+
+
+class Winner(NamedTuple):
+    node: Node
+    solution: Solution
+    victims: tuple[PodKey, ...] = ()
+
+
+@dataclass(slots=True, eq=False)
+class _Entry:
+    """A node with the best that it may give. Once it has a ``solution``, the numbers are exact."""
+
+    node: Node
+    choices: tuple[int, ...]
+    new_locks: int
+    solution: Solution | None = None
+    failed: bool = False
+
+
+class Contest:
+    """Ranks nodes for one pod. ``supplies`` has the nodes of each alternative of each request."""
+
+    def __init__(self, attempt: Attempt, scorer: Scorer, supplies: Sequence[Sequence[Supply]]) -> None:
+        self._attempt, self._scorer, self._supplies = attempt, scorer, supplies
+        claims = attempt.pod_claims
+        self._listed = [bool(r.first_available) for claim in claims.ours for r in claim.requests]
+        self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
+        self._settled = tuple(self._allocated_choices())
+        self._batch, self._compared = 1, 0
+
+    def winner(self, nodes: Iterable[Node]) -> Winner | None:
+        """The best of these nodes that has devices for the pod. Among equals, the first by name."""
+        state = self._attempt.state
+        entries = [self._enter(node) for node in sorted(nodes, key=lambda node: node.meta.name)]
+        while entries := [entry for entry in entries if not entry.failed]:
+            table = self._table(entries)
+            totals = list(map(sum, zip(*table.values(), strict=True)))
+            order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
+            best = self._confirm([entries[index] for index in order])
+            if best is not None and best.solution.new_locks and state.options.packing:
+                allowed = packing.rivals(
+                    table,
+                    order[0],
+                    stated_spread=not self._scorer.spreads_by_default,
+                    reserve=packing.keeps_reserve(state, best.solution),
+                )
+                rivals = [entries[index] for index in order if index in allowed]
+                if self._compared >= MAX_COMPARED:
+                    rivals = [entry for entry in rivals if entry.solution is not None]
+                best = self._confirm(sorted(rivals, key=lambda entry: entry.new_locks))
+            if best is not None:
+                return best
+        return None
+
+    def _confirm(self, order: Sequence[_Entry]) -> Winner | None:
+        """Return the first entry, unless a search finds less than was promised.
+
+        After each disappointment twice as many are searched, so that the nodes are not ranked too often.
+        """
+        first = order[0]
+        unsearched = [entry for entry in order if entry.solution is None] if first.solution is None else []
+        kept = [self._search(entry) for entry in unsearched[: self._batch]]
+        if first.solution is not None and all(kept):
+            return Winner(first.node, first.solution)
+        self._batch *= 2
+        return None
+
+    def scores(self, nodes: Iterable[Node]) -> list[NodeScore]:
+        """Search and score all these nodes, for people to read."""
+        entries = [entry for entry in map(self._enter, nodes) if self._search(entry) or not entry.failed]
+        table = self._table(entries) if entries else {}
+        return [
+            NodeScore(
+                entry.node.name, {plugin: column[i] for plugin, column in table.items()}, entry.new_locks
+            )
+            for i, entry in enumerate(entries)
+        ]
+
+    def _table(self, entries: Sequence[_Entry]) -> Table:
+        return self._scorer.table([entry.node for entry in entries], [entry.choices for entry in entries])
+
+    def _enter(self, node: Node) -> _Entry:
+        name, choices = node.meta.name, self._settled
+        locks: dict[Hashable, int] = {}
+        for listed, ways in zip(self._listed, self._supplies, strict=True):
+            index = 0
+            if listed:
+                index = next((i for i, way in enumerate(ways) if name in way.packed or name in way.open), 0)
+                choices += (index,)
+            if ways[index].lock and name not in ways[index].packed:
+                locks[ways[index].lock] = ways[index].devices
+        return _Entry(node, choices + self._hoped, sum(locks.values()))
+
+    def _search(self, entry: _Entry) -> bool:
+        """Replace the promise of an entry by the result of a search. Returns whether it was kept."""
+        attempt, promise = self._attempt, (entry.choices, entry.new_locks)
+        entry.solution = attempt.search(entry.node)
+        if entry.solution is None:
+            entry.failed = True
+            return False
+        self._compared += entry.solution.new_locks > entry.new_locks
+        entry.new_locks = entry.solution.new_locks
+        if entry.choices:
+            entry.choices = self._settled + _choices(attempt.pod_claims.ours, entry.solution)
+            if self._hoped:
+                entry.choices += _choices(attempt.pod_claims.others, attempt.ordinary[entry.node.name])
+        return promise == (entry.choices, entry.new_locks)
+
+    def _allocated_choices(self) -> Iterator[int]:
+        for claim in self._attempt.pod_claims.allocated:
+            allocation = self._attempt.state.allocation_of(claim)
+            yield from _indexes(
+                claim, {result.request for result in allocation.results} if allocation else set()
+            )
+
+
+def _choices(claims: Sequence[Claim], solution: Solution) -> tuple[int, ...]:
+    return tuple(
+        index
+        for claim, results in zip(claims, solution.results, strict=True)
+        for index in _indexes(claim, {chosen.leaf.name for chosen in results})
+    )
+
+
+def _indexes(claim: Claim, allocated: set[str]) -> Iterator[int]:
+    """Yield, for each firstAvailable of a claim, the index of the alternative that has devices."""
+    for request in claim.requests:
+        if request.first_available:
+            yield from (i for i, (name, _) in enumerate(request.alternatives()) if name in allocated)

@@ -1,0 +1,96 @@
+"""Chooses the node of a pod, in kube-scheduler's steps.
+
+1. The nominated node wins if it fits.
+2. Otherwise the best node that fits: :mod:`sample` draws nodes, and :mod:`contest` ranks them.
+3. If none fits, the node where preemption does the least harm.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import chain
+
+from sharing_affinity.api import Node
+from sharing_affinity.api.keys import some
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.contest import Contest, Winner
+from sharing_affinity.engine.placement.node_order import Choice, ordered
+from sharing_affinity.engine.placement.sample import ALL_NODES, Sample
+from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.engine.types import NodeScore, Ranking
+from sharing_affinity.nodes.preemption import Victims
+
+
+def best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
+    """Choose a node that fits without preemption."""
+    state, pod = attempt.state, attempt.pod
+    if not state.options.scoring:
+        return _first(attempt, (node for node, _ in ordered(state, pod, choice, attempt.now)))
+    if pod.nominated_node in state.nodes and (winner := _first(attempt, [state.nodes[pod.nominated_node]])):
+        return winner
+    scorer = Scorer(attempt)
+    contest = Contest(attempt, scorer, choice.supplies)
+    return next(filter(None, map(contest.winner, Sample(attempt, scorer, choice).batches())), None)
+
+
+def _first(attempt: Attempt, nodes: Iterable[Node]) -> Winner | None:
+    for node in nodes:
+        if attempt.fits(node) and (solution := attempt.search(node)) is not None:
+            return Winner(node, solution)
+    return None
+
+
+def best_preempting(attempt: Attempt) -> Winner | None:
+    """Choose among the nodes that `best_fitting` found crowded."""
+    for node, victims in _by_harm(attempt):
+        if (solution := attempt.search(node)) is not None:
+            return Winner(node, solution, tuple(pod.key for pod in victims.pods))
+    return None
+
+
+def _by_harm(attempt: Attempt) -> Iterator[tuple[Node, Victims]]:
+    """Yield the nodes where evictions help. The nominated node is first, because its victims already end.
+
+    Like kube-scheduler, this compares a hundred nodes, and more only to spare a PodDisruptionBudget.
+    """
+    sparing: list[tuple[Node, Victims]] = []
+    violating: list[tuple[Node, Victims]] = []
+    for node in attempt.crowded.values():
+        victims = attempt.victims(node)
+        if victims is None:
+            continue
+        if node.name == attempt.pod.nominated_node:
+            yield node, victims
+            continue
+        (violating if victims.violations else sparing).append((node, victims))
+        if len(sparing) + len(violating) >= ALL_NODES:
+            yield from sorted(sparing, key=lambda found: found[1].harm)
+            sparing.clear()
+    yield from sorted(sparing + violating, key=lambda found: found[1].harm)
+
+
+def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
+    """Score all nodes that fit, and say why the winner won."""
+    if winner.victims:
+        victims = some(["/".join(key) for key in winner.victims])
+        return Ranking(f"no node fits, and preemption does the least harm there: it evicts {victims}")
+    nodes = (node for node, _ in ordered(attempt.state, attempt.pod, choice, attempt.now))
+    scores = Contest(attempt, Scorer(attempt), choice.supplies).scores(
+        filter(attempt.fits, chain([winner.node], (n for n in nodes if n is not winner.node)))
+    )
+    own, others = scores[0], sorted(scores[1:], key=lambda score: (-score.total, score.node))
+    return Ranking(_why(attempt, own, others[0]) if others else "no other node fits", (own, *others))
+
+
+def _why(attempt: Attempt, own: NodeScore, rival: NodeScore) -> str:
+    options = attempt.state.options
+    if own.node == attempt.pod.nominated_node:
+        return "the pod is nominated for it"
+    if not options.scoring:
+        return "it is the first by name, because DRASharingAffinityScoring is off"
+    if own.total > rival.total:
+        plugin = max(own.scores, key=lambda plugin: own.scores[plugin] - rival.scores[plugin])
+        return f"it has the best score, and leads {rival.node} in {plugin}"
+    if options.packing and own.new_locks < rival.new_locks:
+        return f"packing: it needs fewer new locks than {rival.node}"
+    return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"

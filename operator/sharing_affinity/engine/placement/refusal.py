@@ -1,0 +1,67 @@
+"""The answer for a pod without a node: the reason of each node, and the events that may help."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.hints import Hint, Hints
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.node_order import Choice
+from sharing_affinity.engine.types import Diagnosis
+from sharing_affinity.extraction import Extracted
+from sharing_affinity.nodes import namespaces_around
+
+MANY_NODES: Final = 64
+"""With more full nodes, a refused pod waits for room on any node instead of these."""
+
+
+def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
+    """Find reasons for the nodes that were not tried: ``detail`` of them one by one. Count the others."""
+    nodes, verdicts, only = attempt.state.nodes, attempt.verdicts, choice.only
+    rest: dict[Finding, int] = {}
+    # The nominated node has been tried in any case.
+    if only is not None and (excluded := sum(n not in only and n not in verdicts for n in nodes)):
+        rest[choice.why] = excluded
+    left = [
+        nodes[name]
+        for name in sorted({n for names in choice.matching for n in names})
+        if name in nodes and name not in verdicts and (only is None or name in only)
+    ]
+    for node in left[:detail]:
+        if attempt.fits(node) or attempt.victims(node):
+            attempt.search(node)
+    if len(left) > detail:
+        rest[Cause.CLOSED()] = len(left) - detail
+    none = len(nodes) - len(verdicts) - sum(rest.values())
+    if none > 0:
+        rest[Cause.NO_DEVICE()] = none
+    return Diagnosis(tuple(verdicts[name] for name in sorted(verdicts)), len(nodes), tuple(rest.items()))
+
+
+def awaited(attempt: Attempt) -> Hints:
+    """The hints that a refused pod waits for."""
+    state, pod_claims = attempt.state, attempt.pod_claims
+    found: set[Hint] = {hints.NODES}
+    if attempt.volumes is not None:
+        found.add(hints.VOLUMES)
+        if attempt.volumes_refused:
+            found.add(hints.room_on(hints.ANYWHERE))
+    if pod_claims.others:
+        found.add(hints.ORDINARY_POOLS)
+    if attempt.looks_around:
+        around = {hints.ANYWHERE} if state.usage.is_repelling else namespaces_around(pod_claims.pod)
+        found |= {hints.neighbours(namespace) for namespace in around}
+    named = attempt.full if len(attempt.full) <= MANY_NODES else (hints.ANYWHERE,)
+    found |= {hints.room_on(node) for node in named}
+    for alternative in pod_claims.holding():
+        for matches in alternative.matches:
+            for (driver, _), pools in matches.sets.items():
+                pool = state.pools[next(iter(pools))]
+                keys = attempt.reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
+                if isinstance(keys, Extracted) and matches.where.could_serve(
+                    alternative.spec.capacity, pools
+                ):
+                    found |= {hints.unlocked(driver), hints.shrunk(driver, keys.keys)}
+    return frozenset(found)

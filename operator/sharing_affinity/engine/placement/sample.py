@@ -1,0 +1,170 @@
+"""The nodes that a decision scores.
+
+Up to 100 nodes with matching devices, these are all that fit, as in kube-scheduler. A larger cluster gives a
+sample: some nodes of each zone, and some of those that the pod prefers or does not mind, each with and
+without a compatible lock. The name of the pod says where its sample starts, so a decision repeats.
+
+If no node of the sample has the devices, the other nodes follow in batches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import chain, filterfalse, groupby, islice
+from typing import Final, NamedTuple
+from zlib import crc32
+
+from sharing_affinity.api import Node
+from sharing_affinity.api.selectors import Term
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.node_lists import Tier
+from sharing_affinity.engine.placement.node_order import Choice, ordered, setbacks
+from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.nodes.domains import HOSTNAME, ZONE
+from sharing_affinity.nodes.fit import untolerated
+from sharing_affinity.nodes.scores import matched_weight, pull
+
+ALL_NODES: Final = 100
+"""Up to this many nodes, all are scored."""
+_PLAIN: Final = 12
+"""Nodes to take from a list if only free resources decide."""
+_SOME: Final = 3
+"""Nodes to take from each zone, and for each preference."""
+_AREAS: Final = 4
+"""After this many areas, only those of another zone are sampled."""
+_LISTS: Final = 8
+"""Maximum number of alternatives, and of affinity terms, to take nodes for."""
+
+
+class Area(NamedTuple):
+    """Nodes with the same weight of preferred terms, in the same topology domains."""
+
+    weight: int
+    domains: tuple[tuple[str, str], ...]
+
+
+class _Areas(NamedTuple):
+    terms: tuple[tuple[int, Term], ...]
+    keys: tuple[str, ...]
+
+    def group_of(self, node: Node) -> Area:
+        domains = tuple((key, node.labels[key]) for key in self.keys if key in node.labels)
+        return Area(matched_weight(self.terms, node), domains)
+
+
+class Sample:
+    """Draws nodes that fit a pod, each once."""
+
+    def __init__(self, attempt: Attempt, scorer: Scorer, choice: Choice) -> None:
+        self._attempt, self._scorer, self._choice = attempt, scorer, choice
+        self._state, self._pod = attempt.state, attempt.pod
+        self._seen: set[str] = set()
+        # To fill few nodes, all pods have to look at the same ones.
+        self._start = 0 if self._state.options.most_allocated else crc32(self._pod.meta.name.encode())
+
+    def batches(self) -> Iterator[list[Node]]:
+        """Yield the sample, and then all other nodes that fit."""
+        state, choice, now = self._state, self._choice, self._attempt.now
+        if not state.node_backoff.of(self._pod):
+            allowed = state.nodes if choice.only is None else choice.only
+            small = min(len(allowed), sum(map(len, choice.matching))) <= ALL_NODES
+            if self._only_packing_counts():
+                names = choice.supplies[0][0].packed.names(self._start)
+                if state.surroundings.shunned:
+                    names = filterfalse(self._is_shunned, names)
+                while batch := self._take(names, ALL_NODES if small else _PLAIN, len(state.nodes)):
+                    yield batch
+            if not small:
+                yield self._draw()
+        rest = (node for node, _ in ordered(state, self._pod, choice, now))
+        for _, nodes in groupby(rest, setbacks(state, self._pod, now)):
+            names = (node.name for node in nodes)
+            while batch := self._take(names, ALL_NODES, len(state.nodes)):
+                yield batch
+
+    def _only_packing_counts(self) -> bool:
+        """Whether a node with a compatible lock beats all others, unless it is tainted."""
+        supplies = self._choice.supplies
+        return (
+            self._state.options.packing
+            and not self._scorer.has_preferences
+            and not self._pod.spread
+            and len(supplies) == len(supplies[0]) == 1
+            and bool(supplies[0][0].lock)
+            and not any(r.first_available for c in self._attempt.pod_claims.others for r in c.requests)
+        )
+
+    def _is_shunned(self, name: str) -> bool:
+        node = self._state.nodes.get(name)
+        return node is not None and untolerated(self._pod.tolerations, node, ("PreferNoSchedule",)) > 0
+
+    def _take(self, names: Iterable[str], wanted: int, patience: int = ALL_NODES) -> list[Node]:
+        """Take nodes that fit. Give up after ``patience`` others, or soon after the first that fits."""
+        found: list[Node] = []
+        nodes, seen, fits = self._state.nodes, self._seen, self._attempt.fits
+        for name in names:
+            if name in seen or name not in nodes:
+                continue
+            seen.add(name)
+            if fits(nodes[name]):
+                found.append(nodes[name])
+                patience = min(patience, 2 * wanted)
+            else:
+                patience -= 1
+            if len(found) == wanted or patience <= 0:
+                break
+        return found
+
+    def _draw(self) -> list[Node]:
+        scorer = self._scorer
+        ways = islice(chain.from_iterable(self._choice.supplies), _LISTS)
+        tiers = [tier for way in ways for tier in (way.packed, way.open) if tier]
+        company = [a.nodes for a in scorer.attractions if a.weight > 0 and a.key == HOSTNAME]
+        company += [counted.pods.by_node for counted in self._attempt.neighbours.wanted]
+        liked = [sorted(sorted(counts), key=counts.__getitem__, reverse=True) for counts in company[:_LISTS]]
+        avoided: list[Collection[str]] = [self._state.surroundings.shunned]
+        avoided += [a.nodes for a in scorer.attractions if a.weight < 0]
+        avoided += [counted.pods.by_node for _, counted in scorer.spread]
+        areas = self._areas() if scorer.has_preferences or self._pod.spread else []
+        found: list[Node] = []
+        for tier in tiers:
+            for names in liked:
+                found += self._take(filter(tier.__contains__, names), _SOME)
+            found += self._from_areas(tier, areas, avoided)
+            wanted = _SOME if areas else max(_SOME, _PLAIN // len(tiers))
+            calm = self._take(tier.names(self._start, avoided), wanted)
+            found += calm or self._take(tier.names(self._start), wanted)
+        return found
+
+    def _areas(self) -> list[tuple[Area, Sequence[str]]]:
+        """The areas with their nodes, the most promising first."""
+        scorer, neighbours = self._scorer, self._attempt.neighbours
+        keys = {ZONE, *(a.key for a in scorer.attractions), *(c.topology.key for _, c in scorer.spread)}
+        keys.update(spread.topology_key for spread in self._pod.spread)
+        grouping = _Areas(self._pod.preferences.nodes, tuple(sorted(keys - {HOSTNAME})))
+        groups = self._state.surroundings.census.groups.by(grouping)
+
+        def promise(area: Area) -> tuple[int, int, int, Area]:
+            domains = dict(area.domains)
+            pods = sum(c.domains.get(domains.get(c.topology.key, ""), 0) for _, c in scorer.spread)
+            return -area.weight, -pull(scorer.attractions, domains), pods, area
+
+        return [
+            (a, groups[a]) for a in sorted(groups, key=promise) if not neighbours.is_full(dict(a.domains))
+        ]
+
+    def _from_areas(
+        self, tier: Tier, areas: Sequence[tuple[Area, Sequence[str]]], avoided: Sequence[Collection[str]]
+    ) -> list[Node]:
+        found: list[Node] = []
+        zones: list[str | None] = []
+        for area, members in areas:
+            zone = dict(area.domains).get(ZONE)
+            if len(zones) >= _AREAS and (zone in zones or len(found) >= ALL_NODES):
+                continue
+            nodes = self._take(tier.among(members, self._start, avoided), _SOME)
+            nodes = nodes or self._take(tier.among(members, self._start), _SOME)
+            if nodes:
+                found += nodes
+                zones.append(zone)
+        return found
