@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import re
+from typing import Any
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
@@ -40,9 +41,53 @@ def add_gates(parser: argparse._ActionsContainer) -> None:
         "--feature-gates",
         default="",
         metavar="NAME=BOOL,...",
-        help="DRASharingAffinity: allocate from affinity pools; DRASharingAffinityScoring: prefer devices "
-        "that are already locked (default: both true)",
+        help="DRASharingAffinity: allocate from affinity pools; DRASharingAffinityScoring: score nodes and "
+        "prefer locked devices, instead of taking the first that fits (default: both true)",
     )
+
+
+def add_scoring(parser: argparse._ActionsContainer) -> None:
+    parser.add_argument(
+        "--scoring-strategy",
+        choices=("LeastAllocated", "MostAllocated"),
+        metavar="NAME",
+        help="LeastAllocated prefers nodes with much free CPU and memory, MostAllocated those with little "
+        "(default: LeastAllocated)",
+    )
+    parser.add_argument(
+        "--packing",
+        type=truth,
+        metavar="BOOL",
+        help="prefer nodes where a pod locks no further device (default: true)",
+    )
+    parser.add_argument(
+        "--clean-reserve",
+        type=_share,
+        metavar="SHARE",
+        help="spread replicas by default only while this share of the matching devices stays clean, "
+        "from 0 to 1 (default: 0.5)",
+    )
+
+
+def scoring_options(args: argparse.Namespace) -> dict[str, Any]:
+    """The engine's options for those flags of `add_scoring` that were given."""
+    flags = vars(args)
+    given = {name: flags[name] for name in ("packing", "clean_reserve") if flags.get(name) is not None}
+    if flags.get("scoring_strategy"):
+        given["most_allocated"] = args.scoring_strategy == "MostAllocated"
+    return given
+
+
+def _share(text: str) -> float:
+    if not re.fullmatch(r"\d*\.?\d+", text) or float(text) > 1:
+        raise argparse.ArgumentTypeError(f"must be a number from 0 to 1, such as 0.25, not {text!r}")
+    return float(text)
+
+
+def truth(text: str) -> bool:
+    if text.lower() not in ("true", "false"):
+        raise argparse.ArgumentTypeError(f"must be true or false, not {text!r}")
+    return text.lower() == "true"
 
 
 def add_schedulers(parser: argparse._ActionsContainer) -> None:

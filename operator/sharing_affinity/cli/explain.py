@@ -27,7 +27,7 @@ _EPILOG = """\
 examples:
   sharing-affinity explain pod web-0            also: pod/web-0, po web-0
   sharing-affinity explain pods -A              all pending pods with claims
-  sharing-affinity explain pod web-0 -o wide    a line for each node and device
+  sharing-affinity explain pod web-0 -o wide    each node and device, or the scores
   sharing-affinity explain pod web-0 -f objects.yaml
 
 Exit code: 0 if each pod is or can be placed, 1 if not.
@@ -55,7 +55,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument("-n", "--namespace", help="namespace of the pod (default: that of the context)")
     scope.add_argument("-A", "--all-namespaces", action="store_true", help="pending pods of all namespaces")
-    _arguments.add_output(parser, wide="has each node and device on its own line")
+    _arguments.add_output(parser, wide="has each node and device on its own line, and shows why a node won")
     _arguments.add_files(parser, "read these files instead of a cluster", required=False)
     simulate.add_engine(parser)
     parser.set_defaults(scheduler_names=None, extractor_errors=None)
@@ -93,7 +93,7 @@ def run(args: argparse.Namespace) -> int:
     """0: placed or placeable; 1: not; 2: no such pod, or bad files; 3: no access to the cluster."""
     from sharing_affinity.cli import _access, simulate
     from sharing_affinity.cli._printing import formats
-    from sharing_affinity.cli._printing.explanations import event_reason, show
+    from sharing_affinity.cli._printing.explanations import event_reason, show, show_ranking
     from sharing_affinity.inspection import offline
     from sharing_affinity.inspection.explanation import OUTAGE, explanation, finding_fields
 
@@ -129,6 +129,8 @@ def run(args: argparse.Namespace) -> int:
             for p in pods
         ]
         formats.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
+        for pod in pods:
+            show_ranking(pod)
     else:
         where = "any namespace" if args.all_namespaces else f'namespace "{namespace}"'
         print(f"no pending pods with claims in {where}")

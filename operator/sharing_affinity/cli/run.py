@@ -34,7 +34,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _arguments.add_rule_fences(parser)
     add(
         "--pod-conditions",
-        type=_truth,
+        type=_arguments.truth,
         default=True,
         metavar="BOOL",
         help="set condition sharingaffinity.dev/ClaimsAllocated on pods that wait (default: true)",
@@ -100,6 +100,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     group = parser.add_argument_group("decisions")
     _arguments.add_extractor_errors(group)
+    _arguments.add_scoring(group)
     add = group.add_argument
     _duration(
         add, "--grace", "2m", "release an unused allocation after this long if another pod needs the device"
@@ -171,15 +172,10 @@ def address(text: str) -> str:
     return text
 
 
-def _truth(text: str) -> bool:
-    if text.lower() not in ("true", "false"):
-        raise argparse.ArgumentTypeError(f"must be true or false, not {text!r}")
-    return text.lower() == "true"
-
-
 def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
     from sharing_affinity.api.gates import parse_gates
+    from sharing_affinity.cli._arguments import scoring_options
     from sharing_affinity.engine import Options
     from sharing_affinity.runtime.leader.lease import Timing
     from sharing_affinity.runtime.process import logs, memory
@@ -190,6 +186,7 @@ def run(args: argparse.Namespace) -> int:
         settings = Settings(
             engine=Options(
                 **gates,
+                **scoring_options(args),
                 scheduler_names=frozenset(filter(None, args.scheduler_names.split(","))),
                 rule_fences=args.rule_fences,
                 fence_settle=args.fence_settle,

@@ -28,7 +28,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         epilog=_EPILOG,
     )
     _arguments.add_files(parser, "objects to read")
-    _arguments.add_output(parser)
+    _arguments.add_output(parser, wide="shows why each node won")
     add_engine(parser)
 
 
@@ -37,6 +37,7 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
     from sharing_affinity.cli import _arguments
 
     _arguments.add_gates(parser)
+    _arguments.add_scoring(parser)
     _arguments.add_schedulers(parser)
     _arguments.add_extractor_errors(parser)
     _arguments.add_rule_fences(parser)
@@ -47,6 +48,7 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
     from dataclasses import replace
 
     from sharing_affinity.api.gates import parse_gates
+    from sharing_affinity.cli._arguments import scoring_options
     from sharing_affinity.engine import Options
     from sharing_affinity.manifests.documents import InputError
 
@@ -60,16 +62,19 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
         given["withhold_failing"] = args.extractor_errors == "withhold"
     if args.rule_fences:
         given["rule_fences"] = True
+    given |= scoring_options(args)
+    given["ranked"] = vars(args).get("output") == "wide"
     return replace(learnt or Options(fence_settle=0.0), **given)
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.cli._printing import formats, rankings
+    from sharing_affinity.engine import Placed
     from sharing_affinity.inspection import offline
 
     simulation = offline.run(offline.load(args.filename, options_of(args)))
     content = simulation.as_json()
-    if args.output != "table":
+    if args.output in ("json", "yaml"):
         sys.stdout.write(formats.as_text(content, args.output))
         return GOOD
     formats.table(
@@ -90,6 +95,9 @@ def run(args: argparse.Namespace) -> int:
         ("DRIVER", "POOL", "DEVICE", "STATE", "LOCK"),
         ((d["driver"], d["pool"], d["device"], d["state"], _lock(d["lock"])) for d in content["devices"]),
     )
+    for key, decision in simulation.decisions.items():
+        if isinstance(decision, Placed) and args.output == "wide":
+            rankings.show("/".join(key), decision.node, decision.ranking)
     return GOOD
 
 

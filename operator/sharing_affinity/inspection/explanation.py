@@ -21,7 +21,7 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
     """The decision on one pod from the given state alone, as data. Raises `CommandError` if there is no such
     pod.
 
-    `docs/schemas/explain.schema.json` has the fields.
+    `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
     """
     pod = simulation.every_pod.get(key)
     if pod is None:
@@ -61,6 +61,8 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
     decision = offline.decide(simulation.engine, key, after)
     if isinstance(decision, Placed):
         content.update(node=decision.node, reason="Allocatable")
+        if simulation.engine.options.ranked:
+            content["ranking"] = decision.ranking
         if outage := simulation.outage:
             content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
         content["devices"] = [

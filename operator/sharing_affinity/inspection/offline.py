@@ -181,7 +181,7 @@ def build(documents: Iterable[Document], options: Options) -> Simulation:
                 claims[key] = document.raw
         except InputError as error:
             problems.extend(error.lines)
-    engine = Engine(options)
+    engine = Engine(replace(options, bind_wait=0.0))  # no pod is ever bound
     simulation = Simulation(engine, {}, pods, claims, warnings=warnings)
     ready: list[JSON] = []
     for key, pod in pods.items():
@@ -370,7 +370,11 @@ def _write(simulation: Simulation, placed: Placed) -> None:
             **(raw["metadata"].get("annotations") or {}),
             names.RECORD_ANNOTATION: records.encode(write.record.with_attempt("simulated")),
         }
-        status = {**(raw.get("status") or {}), "allocation": dict(write.allocation)}
+        status = {
+            **(raw.get("status") or {}),
+            "allocation": dict(write.allocation),
+            "reservedFor": [write.reserved_for],
+        }
         raw = {**raw, "metadata": {**raw["metadata"], "annotations": annotations}, "status": status}
         simulation.claims[key] = raw
         simulation.engine.observe(Applied(raw), EPOCH)

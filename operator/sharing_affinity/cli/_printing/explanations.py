@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from sharing_affinity.api.keys import some
-from sharing_affinity.cli._printing import claim_keys, formats
+from sharing_affinity.cli._printing import claim_keys, formats, rankings
 from sharing_affinity.inspection.explanation import OUTAGE
 
 
@@ -20,6 +20,7 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
             rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
             print()
             formats.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)
+        show_ranking(content)
         if finding:
             print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
         return
@@ -52,6 +53,11 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
         print("What to do:")
     for actor, text in advice:
         print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+
+
+def show_ranking(content: Mapping[str, Any]) -> None:
+    if "ranking" in content:
+        rankings.show(f"{content['namespace']}/{content['name']}", content["node"], content["ranking"])
 
 
 def event_reason(content: Mapping[str, Any]) -> str:

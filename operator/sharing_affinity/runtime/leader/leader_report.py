@@ -53,6 +53,9 @@ def encode(identity: str, options: Options, obstacles: Sequence[str]) -> dict[st
         "withholdFailing": options.withhold_failing,
         "fenceSettleSeconds": options.fence_settle,
         "coolDownSeconds": options.cool_down,
+        "packing": options.packing,
+        "cleanReserve": options.clean_reserve,
+        "mostAllocated": options.most_allocated,
     }
     return {ANNOTATION: json.dumps(report)}
 
@@ -73,6 +76,13 @@ def decode(raw: Mapping[str, Any]) -> Leader:
             fence_settle=float(report.data["fenceSettleSeconds"]),
             cool_down=float(report.data["coolDownSeconds"]),
         )
+        if report.has("packing"):
+            options = replace(
+                options,
+                packing=report.flag("packing"),
+                clean_reserve=float(report.data["cleanReserve"]),
+                most_allocated=report.flag("mostAllocated"),
+            )
         return Leader(holder, False, report.text("version"), options, report.texts("obstacles"))
     except (BadObject, KeyError, TypeError, ValueError):
         return Leader(holder)

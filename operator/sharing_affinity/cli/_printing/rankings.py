@@ -1,0 +1,24 @@
+"""Prints why a node won: a column for each of the best nodes, and a row for each score."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.cli._printing import formats
+from sharing_affinity.engine.types import Ranking
+
+_SHOWN: Final = 4
+
+
+def show(pod: str, node: str, ranking: Ranking) -> None:
+    if not ranking.why:
+        return
+    print(formats.wrap(f"{node} wins for pod {pod}: {ranking.why}", "  ", ""))
+    nodes = ranking.nodes[:_SHOWN]
+    if not nodes:
+        print()
+        return
+    rows = [(plugin, *(str(n.scores[plugin]) for n in nodes)) for plugin in nodes[0].scores]
+    rows += [("total", *(str(n.total) for n in nodes)), ("new locks", *(str(n.new_locks) for n in nodes))]
+    more = f" ({_SHOWN} of {len(ranking.nodes)} nodes)" if len(ranking.nodes) > _SHOWN else ""
+    formats.table("", (f"SCORE{more}", *(n.node for n in nodes)), rows)
