@@ -54,6 +54,8 @@ SLICE: Final = 0.010
 """Maximum seconds of each stage in the engine's thread."""
 GATHER: Final = 0.003
 """Seconds between two turns when no evaluation waits."""
+BACKLOG: Final = 500
+"""Changes that may wait for the engine. Each holds a decoded object of tens of KiB."""
 RELEASES: Final = 0.5
 """Seconds between two searches for allocations to release."""
 RELEASES_SHARE: Final = 0.1
@@ -135,6 +137,8 @@ class Controller:
         self._inbox: asyncio.Queue[_Item | None] = asyncio.Queue(200)
         self._items: deque[_Item] = deque()
         """Items from the inbox that are not applied yet."""
+        self._backlog = 0
+        self._applied = asyncio.Event()
         self.turned_at = clock()
         """Monotonic time of the last turn."""
         self._listing: set[str] = set()
@@ -169,8 +173,12 @@ class Controller:
     # For other tasks.
 
     async def deliver(self, kind: Kind, changes: list[Change]) -> None:
-        """Pass changes of one watch, in order. Waits while the inbox is full, which slows down the watch."""
+        """Pass changes of one watch, in order. Waits while the engine is behind, to slow down the watch."""
         await self._inbox.put(_Changes(kind, changes))
+        self._backlog += len(changes)
+        while self._backlog > BACKLOG:
+            self._applied.clear()
+            await self._applied.wait()
 
     async def ask(self, question: Callable[[Engine], T]) -> T:
         """Call ``question`` with the engine in its thread, and return the answer. The function has to be
@@ -372,6 +380,8 @@ class Controller:
         for _ in range(result.handled):
             item = self._items.popleft()
             if isinstance(item, _Changes):
+                self._backlog -= len(item.changes)
+                self._applied.set()
                 self.reporting.observed(item.kind, item.changes)
                 if ListEnded() in item.changes:
                     self._listing.discard(item.kind.kind)

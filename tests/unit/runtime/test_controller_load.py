@@ -21,9 +21,9 @@ from harness.controllers import until
 
 from sharing_affinity.engine import Engine, Options, Reason
 from sharing_affinity.runtime import audit
-from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.controller import BACKLOG, Controller
 from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS
-from sharing_affinity.runtime.kube.reflector import Known, ListBegun, ListEnded, _slices
+from sharing_affinity.runtime.kube.reflector import Known, ListBegun, ListEnded, Upsert, _slices
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.replica import tune_collector
 from sharing_affinity.runtime.reporting.conditions import PodConditions
@@ -182,6 +182,13 @@ async def test_a_relist_and_an_audit_of_ten_thousand_claims(controller: Controll
     assert sum(len(d.holders) for locks in table for d in locks.devices) == CLAIM_COUNT / 2
     for holds in (first, again, gone, audited, rebuilt):
         assert holds.longest < BOUND
+
+
+async def test_a_list_waits_for_the_engine(controller: Controller) -> None:
+    await publish(controller)
+    for first in range(0, 3000, 100):
+        await controller.deliver(CLAIMS, [Upsert(held(number)) for number in range(first, first + 100)])
+    assert len(controller._engine._state.claims) >= 3000 - BACKLOG
 
 
 async def test_an_audit_in_steps_finds_what_a_whole_one_finds(controller: Controller) -> None:

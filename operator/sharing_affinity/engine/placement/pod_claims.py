@@ -148,7 +148,6 @@ class ClaimReader:
     def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request that no device matches. Its driver may not have published any yet."""
         state = self._state
-        empty = {pool.driver: pool for pool in state.pools.values() if pool.affinity and not pool.listed}
         for claim in claims:
             for request in claim.requests:
                 classes = [state.classes.get(spec.device_class) for _, spec in request.alternatives()]
@@ -163,6 +162,7 @@ class ClaimReader:
                 if not any(classes):
                     device_class = request.alternatives()[0][1].device_class
                     return Cause.MISSING_CLASS(claim=name, device_class=device_class)
+                empty = {p.driver: p for p in state.pools.values() if p.affinity and not p.listed}
                 for driver, pool in sorted(empty.items()):
                     if any(known and state.device_index.may_match(known, driver) for known in classes):
                         return Cause.NO_DEVICES(driver=driver, pool=pool.name, problem=pool.message)
