@@ -4,6 +4,8 @@ import pytest
 from harness.workloads import WORKLOADS
 from harness.workloads.stage import cluster_with_operator, play
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def cluster():

@@ -31,6 +31,7 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.extraction import RequestKeys
+from sharing_affinity.manifests import volumes
 from sharing_affinity.manifests.documents import (
     NAMESPACED,
     Document,
@@ -197,7 +198,7 @@ def build(documents: Iterable[Document], options: Options) -> Simulation:
             problems.append(f"{document.locate(problem.path)}: {problem}")
     if problems:
         raise InputError(problems)
-    for raw in (*claims.values(), *ready):
+    for raw in (*volumes.implied(objects.values()), *claims.values(), *ready):
         engine.observe(Applied(raw), EPOCH)
     for status in engine.driver_statuses(EPOCH):
         if status.accepted and not status.fenced:

@@ -38,14 +38,18 @@ class Leader:
     version: str = ""
     options: Options | None = None
     obstacles: tuple[str, ...] = ()
+    missing_permissions: tuple[str, ...] = ()
 
 
-def encode(identity: str, options: Options, obstacles: Sequence[str]) -> dict[str, str]:
+def encode(
+    identity: str, options: Options, obstacles: Sequence[str], missing_permissions: Sequence[str] = ()
+) -> dict[str, str]:
     """Encode the report of this process."""
     report = {
         "identity": identity,
         "version": __version__,
         "obstacles": [cut(text, 300) for text in obstacles],
+        "missingPermissions": list(missing_permissions),
         "sharingAffinity": options.sharing_affinity,
         "scoring": options.scoring,
         "schedulerNames": sorted(options.scheduler_names),
@@ -83,7 +87,8 @@ def decode(raw: Mapping[str, Any]) -> Leader:
                 clean_reserve=float(report.data["cleanReserve"]),
                 most_allocated=report.flag("mostAllocated"),
             )
-        return Leader(holder, False, report.text("version"), options, report.texts("obstacles"))
+        obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
+        return Leader(holder, False, report.text("version"), options, obstacles, missing)
     except (BadObject, KeyError, TypeError, ValueError):
         return Leader(holder)
 

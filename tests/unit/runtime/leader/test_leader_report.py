@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from sharing_affinity import __version__
@@ -9,6 +11,7 @@ from sharing_affinity.engine import Options
 from sharing_affinity.runtime.leader.leader_report import ANNOTATION, Leader, decode, encode
 
 OPTIONS = Options(False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True)
+OPTIONS = replace(OPTIONS, packing=False, clean_reserve=0.25, most_allocated=True)
 
 
 def lease(holder, written):
