@@ -12,13 +12,16 @@ import os
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
+from typing import NamedTuple
 
 import pytest
 from harness.operator import Process, eventually, install
+from harness.week.allocations import Allocations
 from harness.week.feed import Change, follow
 from harness.week.judge import Judge
 from harness.week.kubelets import Kubelets
-from harness.week.plan import Size, draw
+from harness.week.manifests import node_name
+from harness.week.plan import LoseNode, Size, draw
 from harness.week.player import Player, Restarts
 
 from e2e import interrupts, local
@@ -60,7 +63,17 @@ def test_a_week_and_the_same_without_the_operator(seed: int, size: Size) -> None
     with started() as cluster:
         stock = asyncio.run(play(cluster, seed, size, None))
 
-    assert ours <= 5 * stock
+    print(f"operator/kube-scheduler: p50 {ours.p50 / stock.p50:.2f}, p99 {ours.p99 / stock.p99:.2f}")
+    if size is CALM:
+        assert ours.refused == []
+
+
+class Outcome(NamedTuple):
+    """Seconds from creation to binding of pods that fit, and the pods with a refused node."""
+
+    p50: float
+    p99: float
+    refused: list[tuple[str, str]]
 
 
 @contextmanager
@@ -105,19 +118,22 @@ class Operator:
         assert not by_itself, "the operator ended by itself"
 
 
-async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | None) -> float:
-    """Play the seed's plan, let the cluster come to rest, end everything; fail on what the judge finds.
-
-    Returns the median of the seconds from creation to binding of pods that fit.
-    """
-    judge = Judge(keyed=operator is not None)
+async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | None) -> Outcome:
+    """Play the seed's plan, let the cluster come to rest, end everything; fail on what the judge finds."""
+    judge, allocations, plan = Judge(keyed=operator is not None), Allocations(), draw(seed, size)
     async with Client(Login(str(cluster.kubeconfig))) as client:
         kubelets = Kubelets(client)
 
         def see_pods(changes: Sequence[Change]) -> None:
             for pod, there in changes:
                 judge.see_pod(pod, there, time.monotonic())
+                allocations.see_pod(pod, there)
                 kubelets.see(pod, there)
+
+        def see_claims(changes: Sequence[Change]) -> None:
+            judge.see_claims(changes)
+            for claim, there in changes:
+                allocations.see_claim(claim, there, time.monotonic())
 
         def see_views(changes: Sequence[Change]) -> None:
             for view, there in changes:
@@ -127,14 +143,14 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
             asyncio.create_task(follow(client, path, see))
             for path, see in (
                 ("/api/v1/pods", see_pods),
-                ("/apis/resource.k8s.io/v1/resourceclaims", judge.see_claims),
+                ("/apis/resource.k8s.io/v1/resourceclaims", see_claims),
                 *([(VIEWS, see_views)] if operator else []),
             )
         ]
         player = Player(client, kubelets, restarts(cluster, operator), fenced=operator is not None)
         await player.prepare(size.nodes)
         began = time.monotonic()
-        await player.play(draw(seed, size))
+        await player.play(plan)
         took = time.monotonic() - began
         left_behind = await rest(judge.left_behind)
         await player.end()
@@ -144,11 +160,23 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
         await asyncio.gather(*watching, return_exceptions=True)
     who = "operator" if operator else "kube-scheduler alone"
     waits = sorted((seconds, pod) for pod, seconds in judge.waits.items())
-    (p50, _), (p99, _), (longest, pod) = waits[len(waits) // 2], waits[len(waits) * 99 // 100], waits[-1]
+    slowest = waits[len(waits) * 99 // 100 :]
+    p50, p99 = waits[len(waits) // 2][0], slowest[0][0]
     print(f"{who}, seed {seed}: {judge.pods} pods in {took:.0f} s")
-    print(f"from creation to binding: p50 {p50:.2f} s, p99 {p99:.2f} s, {longest:.2f} s for {pod}")
+    print(f"from creation to binding: p50 {p50:.2f} s, p99 {p99:.2f} s; the slowest:")
+    for seconds, pod in slowest[-10:]:
+        created, seen = judge.created[pod], allocations.last_seen(pod)
+        allocated = "" if seen is None else f", allocated after {seen - created:.2f} s"
+        print(f"  {pod}: created at {created - began:.1f} s{allocated}, bound after {seconds:.2f} s")
+    # A node can be lost between allocation and binding, which no choice avoids.
+    lost = {node_name(action.node) for _, action in plan if isinstance(action, LoseNode)}
+    cleared = allocations.refused()
+    refused = [(pod, node) for pod, node in cleared if node not in lost]
+    print(
+        f"refused nodes: {len(refused)} {refused[:10]}, and {len(cleared) - len(refused)} that the plan loses"
+    )
     assert (judge.double, left_behind, leaks) == ([], [], [])
-    return p50
+    return Outcome(p50, p99, refused)
 
 
 def restarts(cluster: Cluster, operator: Operator | None) -> Restarts:

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from harness.operator import FINALIZER
+from harness.week.allocations import Allocations
 from harness.week.judge import Judge
 from harness.week.manifests import APP, DRIVER, FITTING, SLOTS
 from harness.week.plan import COMPONENTS, End, Restart, Size, Start, Update, draw
@@ -119,3 +120,26 @@ def test_remaining_claims_and_locks_are_reported() -> None:
     judge.see_view({**view, "status": {"devices": [{"name": "eth1", "holderCount": 1}]}}, True)
 
     assert judge.leaks() == ["claim t/allocated has allocation, finalizer", "device n/eth1 is locked"]
+
+
+@pytest.mark.parametrize(
+    ("story", "refused"),
+    [
+        ("a bound clear", ""),
+        ("a a clear b bound clear", "a"),
+        ("a clear a bound", "a"),
+        ("a clear deleted", "a"),
+        ("a deleted clear", ""),
+    ],
+)
+def test_a_node_is_refused_if_its_allocation_ends_while_the_pod_waits(story, refused):
+    allocations = Allocations()
+    for version, step in enumerate(story.split()):
+        meta = {"namespace": "n", "name": "p", "uid": "u", "resourceVersion": str(version)}
+        if step in ("bound", "deleted"):
+            spec = {"nodeName": "any"} if step == "bound" else {}
+            allocations.see_pod({"metadata": meta, "spec": spec}, step == "bound")
+        else:
+            status = {"allocation": {"devices": {"results": [{"pool": step}]}}, "reservedFor": [meta]}
+            allocations.see_claim({"metadata": meta, "status": {} if step == "clear" else status}, True, 0)
+    assert allocations.refused() == [("n/p", node) for node in refused]

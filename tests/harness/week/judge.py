@@ -47,6 +47,8 @@ class Judge:
     """Every time that a device was given out twice."""
     waits: dict[str, float] = field(default_factory=dict)
     """Seconds from creation to binding of each pod that fits, by its name."""
+    created: dict[str, float] = field(default_factory=dict)
+    """When each of them was created."""
     pods: int = 0
     """Pods seen in all."""
     _pods: dict[str, _Pod] = field(default_factory=dict)
@@ -70,6 +72,7 @@ class Judge:
             known.waiting = False
             if known.fitting == "all":
                 self.waits[known.name] = now - known.created
+                self.created[known.name] = known.created
         known.started = pod["status"].get("phase") != "Pending" or "deletionTimestamp" in metadata
 
     def see_claims(self, changes: Iterable[Change]) -> None:

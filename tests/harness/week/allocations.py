@@ -1,0 +1,62 @@
+"""Finds refused nodes: allocations that were cleared while their pod still waited.
+
+Pods and claims come from two watches, in any order. One etcd stores both, so their resourceVersions compare.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from math import inf
+from typing import Any
+
+Json = dict[str, Any]
+
+
+@dataclass(slots=True)
+class _Allocation:
+    node: str
+    seen: float
+    cleared_version: float = inf
+
+
+class Allocations:
+    """The allocations that were reserved for each pod."""
+
+    def __init__(self) -> None:
+        self._of_claim: dict[str, _Allocation] = {}
+        self._of_pod: dict[str, list[_Allocation]] = defaultdict(list)
+        self._bound: set[str] = set()
+        self._ended_version: dict[str, int] = {}
+
+    def see_pod(self, pod: Json, there: bool) -> None:
+        meta = pod["metadata"]
+        name = f"{meta['namespace']}/{meta['name']}"
+        if pod["spec"].get("nodeName"):
+            self._bound.add(name)
+        elif not there or "deletionTimestamp" in meta:
+            self._ended_version.setdefault(name, int(meta["resourceVersion"]))
+
+    def see_claim(self, claim: Json, there: bool, now: float) -> None:
+        meta, status = claim["metadata"], claim.get("status") or {}
+        if there and status.get("allocation"):
+            node = status["allocation"]["devices"]["results"][0]["pool"]
+            allocation = self._of_claim.setdefault(meta["uid"], _Allocation(node, now))
+            for pod in status.get("reservedFor") or ():
+                if allocation not in (known := self._of_pod[f"{meta['namespace']}/{pod['name']}"]):
+                    known.append(allocation)
+        elif (cleared := self._of_claim.pop(meta["uid"], None)) and there:
+            cleared.cleared_version = int(meta["resourceVersion"])
+
+    def last_seen(self, pod: str) -> float | None:
+        """When the last allocation of a pod appeared."""
+        return self._of_pod[pod][-1].seen if pod in self._of_pod else None
+
+    def refused(self) -> list[tuple[str, str]]:
+        """Pod and node of each refusal."""
+        return [
+            (pod, allocation.node)
+            for pod, allocations in self._of_pod.items()
+            for allocation in (allocations[:-1] if pod in self._bound else allocations)
+            if allocation.cleared_version < self._ended_version.get(pod, inf)
+        ]
