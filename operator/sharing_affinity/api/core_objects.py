@@ -14,3 +14,6 @@ from sharing_affinity.api.refusals import FOR_CLAIMS as FOR_CLAIMS
 from sharing_affinity.api.refusals import Refusal as Refusal
 from sharing_affinity.api.resources import Amounts as Amounts
 from sharing_affinity.api.resources import pod_requests as pod_requests
+from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
+
+_OLD_NAMES.serve(__name__)
