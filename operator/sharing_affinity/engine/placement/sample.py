@@ -130,10 +130,12 @@ class Sample:
         for tier in tiers:
             for names in liked:
                 found += self._take(filter(tier.__contains__, names), _SOME)
-            found += self._from_areas(tier, areas, avoided)
-            wanted = _SOME if areas else max(_SOME, _PLAIN // len(tiers))
-            calm = self._take(tier.names(self._start, avoided), wanted)
-            found += calm or self._take(tier.names(self._start), wanted)
+            if areas:
+                found += self._from_areas(tier, areas, avoided)
+            else:
+                wanted = max(_SOME, _PLAIN // len(tiers))
+                calm = self._take(tier.names(self._start, avoided), wanted)
+                found += calm or self._take(tier.names(self._start), wanted)
         return found
 
     def _areas(self) -> list[tuple[Area, Sequence[str]]]:
