@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeVar
 
@@ -152,15 +151,6 @@ class Usage:
                 add(self.repelled_labels, name, step)
         for follow in self.followers:
             follow(pod, node, step)
-
-    @contextmanager
-    def without(self, pod: Pod) -> Iterator[None]:
-        """Count a pod on no node for the time of a block."""
-        node = self.drop(pod.key)
-        try:
-            yield
-        finally:
-            self.assign(pod, node)
 
     def has_below(self, priority: int) -> bool:
         """Whether any counted pod has a lower priority."""

@@ -26,7 +26,7 @@ _NO_PODS: Final = Load()
 
 
 class Attempt:
-    """The pod itself must not count on a node meanwhile (`Usage.without`)."""
+    """The pod itself must not count on a node meanwhile."""
 
     def __init__(self, state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now: float) -> None:
         self.state, self.reader, self.pod_claims, self.now = state, reader, pod_claims, now

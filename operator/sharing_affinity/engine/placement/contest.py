@@ -6,8 +6,9 @@ only a node that would win is searched. If the search finds less, the nodes are 
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import compress
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Solution
@@ -30,11 +31,10 @@ class Winner(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class _Entry:
-    """A node with the best that it may give. Once it has a ``solution``, the numbers are exact."""
+    """A node with the best choices that it may give. Once it has a ``solution``, the choices are exact."""
 
     node: Node
     choices: tuple[int, ...]
-    new_locks: int
     solution: Solution | None = None
     failed: bool = False
 
@@ -45,7 +45,8 @@ class Contest:
     def __init__(self, attempt: Attempt, scorer: Scorer, supplies: Sequence[Sequence[Supply]]) -> None:
         self._attempt, self._scorer, self._supplies = attempt, scorer, supplies
         claims = attempt.pod_claims
-        self._listed = [bool(r.first_available) for claim in claims.ours for r in claim.requests]
+        listed = [r.first_available for claim in claims.ours for r in claim.requests]
+        self._listed = list(compress(supplies, listed))
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared = 1, 0
@@ -66,13 +67,21 @@ class Contest:
                     stated_spread=not self._scorer.spreads_by_default,
                     reserve=packing.keeps_reserve(state, best.solution),
                 )
-                rivals = [entries[index] for index in order if index in allowed]
-                if self._compared >= MAX_COMPARED:
-                    rivals = [entry for entry in rivals if entry.solution is not None]
-                best = self._confirm(sorted(rivals, key=lambda entry: entry.new_locks))
+                best = self._fewest_locks([entries[index] for index in order if index in allowed])
             if best is not None:
                 return best
         return None
+
+    def _fewest_locks(self, order: Sequence[_Entry]) -> Winner | None:
+        """As `_confirm`, for the first entry among those with the fewest new locks."""
+        while True:
+            if self._compared >= MAX_COMPARED:
+                order = [entry for entry in order if entry.solution is not None]
+            locks = {entry: self._new_locks(entry) for entry in order}
+            best = self._confirm(sorted(order, key=locks.__getitem__))
+            if best is None or best.solution.new_locks <= min(locks.values()):
+                return best
+            self._compared += 1
 
     def _confirm(self, order: Sequence[_Entry]) -> Winner | None:
         """Return the first entry, unless a search finds less than was promised.
@@ -93,7 +102,9 @@ class Contest:
         table = self._table(entries) if entries else {}
         return [
             NodeScore(
-                entry.node.name, {plugin: column[i] for plugin, column in table.items()}, entry.new_locks
+                entry.node.name,
+                {plugin: column[i] for plugin, column in table.items()},
+                self._new_locks(entry),
             )
             for i, entry in enumerate(entries)
         ]
@@ -102,31 +113,27 @@ class Contest:
         return self._scorer.table([entry.node for entry in entries], [entry.choices for entry in entries])
 
     def _enter(self, node: Node) -> _Entry:
-        name, choices = node.meta.name, self._settled
-        locks: dict[Hashable, int] = {}
-        for listed, ways in zip(self._listed, self._supplies, strict=True):
-            index = 0
-            if listed:
-                index = next((i for i, way in enumerate(ways) if name in way.packed or name in way.open), 0)
-                choices += (index,)
-            if ways[index].lock and name not in ways[index].packed:
-                locks[ways[index].lock] = ways[index].devices
-        return _Entry(node, choices + self._hoped, sum(locks.values()))
+        promised = tuple(_first_way(ways, node.name) for ways in self._listed) if self._listed else ()
+        return _Entry(node, self._settled + promised + self._hoped)
+
+    def _new_locks(self, entry: _Entry) -> int:
+        """How many devices the pod locks on a node. Before the search, the least number that is possible."""
+        if entry.solution is not None:
+            return entry.solution.new_locks
+        name = entry.node.name
+        taken = [ways[_first_way(ways, name) if len(ways) > 1 else 0] for ways in self._supplies]
+        return sum({way.lock: way.devices for way in taken if way.lock and name not in way.packed}.values())
 
     def _search(self, entry: _Entry) -> bool:
-        """Replace the promise of an entry by the result of a search. Returns whether it was kept."""
-        attempt, promise = self._attempt, (entry.choices, entry.new_locks)
+        """Replace the promise of an entry by the result of a search. Returns whether its scores stand."""
+        attempt, promise = self._attempt, entry.choices
         entry.solution = attempt.search(entry.node)
-        if entry.solution is None:
-            entry.failed = True
-            return False
-        self._compared += entry.solution.new_locks > entry.new_locks
-        entry.new_locks = entry.solution.new_locks
-        if entry.choices:
+        entry.failed = entry.solution is None
+        if entry.solution is not None and promise:
             entry.choices = self._settled + _choices(attempt.pod_claims.ours, entry.solution)
             if self._hoped:
                 entry.choices += _choices(attempt.pod_claims.others, attempt.ordinary[entry.node.name])
-        return promise == (entry.choices, entry.new_locks)
+        return not entry.failed and entry.choices == promise
 
     def _allocated_choices(self) -> Iterator[int]:
         for claim in self._attempt.pod_claims.allocated:
@@ -134,6 +141,10 @@ class Contest:
             yield from _indexes(
                 claim, {result.request for result in allocation.results} if allocation else set()
             )
+
+
+def _first_way(ways: Sequence[Supply], node: str) -> int:
+    return next((index for index, way in enumerate(ways) if node in way.packed or node in way.open), 0)
 
 
 def _choices(claims: Sequence[Claim], solution: Solution) -> tuple[int, ...]:

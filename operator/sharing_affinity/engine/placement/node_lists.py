@@ -49,7 +49,11 @@ class Tier:
     def __contains__(self, name: str) -> bool:
         if self._only is None or name in self._only:
             for names in self.lists:
-                if name in names if isinstance(names, Fitting) else _has(names, name):
+                if (
+                    names.nodes.has_room(name, names.wanted)
+                    if isinstance(names, Fitting)
+                    else _has(names, name)
+                ):
                     return True
         return False
 

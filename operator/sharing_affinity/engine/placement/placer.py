@@ -90,8 +90,11 @@ class Placer:
             pod_claims = self.reader.open(key)
             if not isinstance(pod_claims, PodClaims):
                 return pod_claims
-            with self._state.usage.without(pod_claims.pod):
+            node = self._state.usage.drop(key)  # the pod is not its own neighbour
+            try:
                 return self._decide(pod_claims, now, new_uuid, detail)
+            finally:
+                self._state.usage.assign(pod_claims.pod, node)
         except NotReady as pending:
             return Unplaced(Reason.EXTRACTION_PENDING, hints=frozenset({pending.hint}))
         except TooManySignatures:

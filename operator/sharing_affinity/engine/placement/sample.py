@@ -26,7 +26,7 @@ from sharing_affinity.nodes.scores import matched_weight, pull
 
 ALL_NODES: Final = 100
 """Up to this many nodes, all are scored."""
-_PLAIN: Final = 12
+_PLAIN: Final = 8
 """Nodes to take from a list if only free resources decide."""
 _SOME: Final = 3
 """Nodes to take from each zone, and for each preference."""
