@@ -122,7 +122,8 @@ class Contest:
             return entry.solution.new_locks
         name = entry.node.name
         taken = [ways[_first_way(ways, name) if len(ways) > 1 else 0] for ways in self._supplies]
-        return sum({way.lock: way.devices for way in taken if way.lock and name not in way.packed}.values())
+        locks = {way.lock: way.devices for way in taken if way.lock and name not in way.packed}
+        return sum(locks.values())
 
     def _search(self, entry: _Entry) -> bool:
         """Replace the promise of an entry by the result of a search. Returns whether its scores stand."""
