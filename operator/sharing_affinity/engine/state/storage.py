@@ -1,67 +1,106 @@
-"""The storage objects of the cluster."""
+"""Applies the events of storage objects. An event gives a hint only if it can help a refused pod."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any, Final
 
-from sharing_affinity.api import Node, Pod, Volume, VolumeClaim, parse_volume, parse_volume_claim
-from sharing_affinity.api.findings import Finding
+from sharing_affinity.api import Node, Pod, Volume, VolumeClaim, storage, unseen
+from sharing_affinity.api.storage import Attachment, StorageCapacity
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes
-from sharing_affinity.nodes import Load, Usage, volume_reason
+from sharing_affinity.nodes import Usage
+from sharing_affinity.nodes.volumes.inventory import Inventory
+from sharing_affinity.nodes.volumes.pod_volumes import PodVolumes as PodVolumes
+
+_MAY_HELP: Final = Changes(frozenset({hints.VOLUMES}))
+_OTHER_SIGHT: Final = Changes(frozenset({hints.VOLUMES, hints.NODES}))
 
 
 class StorageTracker:
-    """Applies the events of storage objects."""
-
     def __init__(self, nodes: Mapping[str, Node], usage: Usage) -> None:
-        self._nodes, self._usage = nodes, usage
-        self.volumes: dict[str, Volume] = {}
-        self.claims: dict[tuple[str, str], VolumeClaim] = {}
+        self._inventory = inventory = Inventory(nodes, usage.volume_users)
+        self.volumes, self.claims, self.unseen = inventory.volumes, inventory.claims, inventory.unseen
         self.routes = {
-            "PersistentVolume": Route(parse_volume, self._apply_volume, self._remove_volume),
-            "PersistentVolumeClaim": Route(parse_volume_claim, self._apply_claim, self._remove_claim),
+            "PersistentVolume": _route(storage.parse_volume, self.volumes, self._volume),
+            "PersistentVolumeClaim": _route(
+                storage.parse_volume_claim, self.claims, self._claim, namespaced=True
+            ),
+            "StorageClass": _route(storage.parse_storage_class, inventory.classes),
+            "CSINode": _route(storage.parse_csi_node, inventory.csi_nodes),
+            "CSIDriver": _route(storage.parse_csi_driver, inventory.drivers),
+            "CSIStorageCapacity": _route(storage.parse_storage_capacity, {}, self._capacity, namespaced=True),
+            "VolumeAttachment": _route(storage.parse_attachment, {}, self._attachment),
+            unseen.KIND: Route(unseen.parse_marker, self._hide, self._reveal),
         }
 
     def of(self, pod: Pod) -> PodVolumes | None:
         """Prepare the checks of one decision. ``None``: no volume of the pod matters."""
-        return PodVolumes(pod, self) if pod.volumes else None
+        return PodVolumes(pod, self._inventory) if pod.volumes or any(pod.storage) else None
 
-    def _apply_volume(self, volume: Volume, _now: float) -> Changes:
-        self.volumes[volume.meta.name] = volume
-        return Changes(frozenset({hints.VOLUMES}))
+    def _volume(self, before: Volume | None, after: Volume | None) -> bool:
+        if before:
+            self._inventory.supply.remove(before)
+        if after:
+            self._inventory.supply.add(after)
+        return True
 
-    def _apply_claim(self, claim: VolumeClaim, _now: float) -> Changes:
-        self.claims[(claim.meta.namespace, claim.meta.name)] = claim
-        return Changes(frozenset({hints.VOLUMES}))
+    def _claim(self, before: VolumeClaim | None, after: VolumeClaim | None) -> bool:
+        if claim := before or after:
+            self._inventory.supply.reconsider(claim.key)
+        return True
 
-    def _remove_volume(self, key: tuple[str, str], _now: float) -> Changes:
-        self.volumes.pop(key[1], None)
-        return Changes()
+    def _capacity(self, before: StorageCapacity | None, after: StorageCapacity | None) -> bool:
+        if before:
+            self._inventory.capacities.remove(before.storage_class, before.nodes, before)
+        if after is None:
+            return False
+        self._inventory.capacities.add(after.storage_class, after.nodes, after)
+        # Class and topology of one object cannot change.
+        return not before or before.meta.uid != after.meta.uid or after.largest_volume > before.largest_volume
 
-    def _remove_claim(self, key: tuple[str, str], _now: float) -> Changes:
-        self.claims.pop(key, None)
-        return Changes()
+    def _attachment(self, before: Attachment | None, after: Attachment | None) -> bool:
+        attachments = self._inventory.attachments
+        if before:
+            attachments[before.node].remove(before)
+            if not attachments[before.node]:
+                del attachments[before.node]
+        if after:
+            attachments.setdefault(after.node, []).append(after)
+        return before is not None
+
+    def _hide(self, marker: unseen.Marker, _now: float) -> Changes:
+        self.unseen.add(marker.meta.name)
+        return _OTHER_SIGHT
+
+    def _reveal(self, key: tuple[str, str], _now: float) -> Changes:
+        self.unseen.discard(key[1])
+        return _OTHER_SIGHT
 
 
-@dataclass(frozen=True, slots=True)
-class PodVolumes:
-    """The volumes of one pod. ``problem`` says why the pod can run on no node."""
+def _route(
+    parse: Callable[[object], Any],
+    views: dict[Any, Any],
+    changed: Callable[[Any, Any], bool] = lambda _before, _after: True,
+    *,
+    namespaced: bool = False,
+) -> Route:
+    """Keep ``views`` up to date. ``changed`` gets the old and the new view, and says whether this may help."""
 
-    pod: Pod
-    storage: StorageTracker
-    problem: Finding | None = None
+    def apply(view: Any, _now: float) -> Changes:
+        key = (view.meta.namespace, view.meta.name) if namespaced else view.meta.name
+        before = views.get(key)
+        if before is not None:
+            meta = replace(view.meta, resource_version=before.meta.resource_version)
+            if replace(view, meta=meta) == before:
+                return Changes()
+        views[key] = view
+        return _MAY_HELP if changed(before, view) else Changes()
 
-    def reason(self, node: Node) -> Finding | None:
-        """Why the volumes exclude a node, whatever pods are evicted there."""
-        return volume_reason(self.pod, node, self.storage.claims, self.storage.volumes)
+    def remove(key: tuple[str, str], _now: float) -> Changes:
+        before = views.pop(key if namespaced else key[1], None)
+        return _MAY_HELP if before is not None and changed(before, None) else Changes()
 
-    def conflict(self, node: Node, load: Load) -> Finding | None:
-        """Why the pod cannot run beside the pods of ``load``."""
-        return None
-
-    def score(self, node: Node) -> int:
-        """The score of the plugin VolumeBinding, 0 to 100."""
-        return 0
+    return Route(parse, apply, remove)
