@@ -35,6 +35,7 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import unseen
+from sharing_affinity.api.reader import shared
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import Kind
@@ -79,12 +80,12 @@ Change = Upsert | Removal | ListBegun | ListEnded
 class Known:
     """The delivered objects of one kind, and the changes that a list or event brings."""
 
-    __slots__ = ("_kind", "_objects", "_seen", "resource_version")
+    __slots__ = ("_kind", "_objects", "_unlisted", "resource_version")
 
     def __init__(self, kind: Kind) -> None:
         self._kind = kind
         self._objects: dict[tuple[str, str], tuple[str, int]] = {}
-        self._seen: set[tuple[str, str]] | None = None
+        self._unlisted: set[tuple[str, str]] | None = None
         #: The resourceVersion of this state; 0 before the first list.
         self.resource_version = 0
 
@@ -93,33 +94,33 @@ class Known:
 
     def begin(self) -> None:
         """A list begins, or begins again."""
-        self._seen = set()
+        self._unlisted = set(self._objects)
 
     def page(self, items: list[dict[str, Any]]) -> list[Change]:
         """The changes of one page of a list. Raises `RestoredError`."""
-        assert self._seen is not None
+        assert self._unlisted is not None
         changes: list[Change] = []
         for raw in items:
             meta = raw["metadata"]
-            key = (meta.get("namespace", ""), meta["name"])
+            key = _key(meta)
             self._compare(key, meta["uid"], _version(meta["resourceVersion"]))
-            self._seen.add(key)
+            self._unlisted.discard(key)
             changes.extend(self._upsert(raw))
         return changes
 
     def end(self, resource_version: str) -> list[Change]:
         """The deletions after a complete list. Raises `RestoredError`."""
-        assert self._seen is not None
+        assert self._unlisted is not None
         if (version := _version(resource_version)) < self.resource_version:
             before = self.resource_version
             raise RestoredError(
                 f"the list of {self._kind.plural} has resourceVersion {version}, it had {before}"
             )
         changes: list[Change] = []
-        for key in [key for key in self._objects if key not in self._seen]:
+        for key in [key for key in self._objects if key in self._unlisted]:
             uid, _ = self._objects.pop(key)
             changes.append(Removal(self._kind.kind, *key, uid))
-        self._seen = None
+        self._unlisted = None
         self.resource_version = version
         return changes
 
@@ -141,7 +142,7 @@ class Known:
         version = _version(meta["resourceVersion"])
         changes: list[Change] = []
         if event["type"] == "DELETED":
-            key = (meta.get("namespace", ""), meta["name"])
+            key = _key(meta)
             known = self._objects.get(key)
             # A late deletion concerns an earlier object of this name.
             if known is not None and known[0] == meta["uid"]:
@@ -160,7 +161,7 @@ class Known:
 
     def _upsert(self, raw: dict[str, Any]) -> list[Change]:
         meta = raw["metadata"]
-        key = (meta.get("namespace", ""), meta["name"])
+        key = _key(meta)
         uid, version = meta["uid"], _version(meta["resourceVersion"])
         known = self._objects.get(key)
         changes: list[Change] = []
@@ -173,9 +174,15 @@ class Known:
             else:
                 changes.append(Removal(self._kind.kind, *key, known[0]))
         self._objects[key] = (uid, version)
+        # Nothing reads these, and they are half of a decoded object.
+        meta.pop("managedFields", None)
         raw["kind"], raw["apiVersion"] = self._kind.kind, self._kind.group_version
         changes.append(Upsert(raw))
         return changes
+
+
+def _key(meta: dict[str, Any]) -> tuple[str, str]:
+    return shared(meta.get("namespace", "")), meta["name"]
 
 
 def _version(text: str) -> int:
