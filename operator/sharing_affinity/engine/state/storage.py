@@ -87,7 +87,7 @@ def _route(
     *,
     namespaced: bool = False,
 ) -> Route:
-    """Keep ``views`` up to date. ``changed`` gets the old and the new view, and says whether this may help."""
+    """Keep ``views`` up to date. ``changed`` gets the old and the new view, and says if this may help."""
 
     def apply(view: Any, _now: float) -> Changes:
         key = (view.meta.namespace, view.meta.name) if namespaced else view.meta.name
