@@ -37,6 +37,7 @@ nav:
       - Questions: faq.md
   - Use:
       - Use shared devices: shared-devices.md
+      - Where pods land: placement.md
       - My pod is pending: pending.md
   - Operate:
       - Install: install.md
