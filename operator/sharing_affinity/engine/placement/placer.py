@@ -7,7 +7,7 @@ works in this order:
 2. Extract the affinity keys. An error in an extractor or a claim ends the attempt, so that the answer does
    not depend on the order of the search.
 3. Choose the node (:mod:`node_choice`), and its devices (`allocator/search.py`). If firstAvailable has
-   ordinary devices first, and these are free, the claim is left to kube-scheduler (:mod:`ordinary`).
+   ordinary devices first, and these are free, the claim is left to kube-scheduler (:mod:`hand_over`).
 4. Return the allocations to write, or the reason for each node (:mod:`refusal`).
 
 A decision changes no state but the queues of evaluations.
@@ -23,14 +23,16 @@ from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import Claim, Node, Record, RecordedResult
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
-from sharing_affinity.engine.placement import bind_order, filters, node_choice, ordinary, refusal
+from sharing_affinity.engine.placement import bind_order, filters, hand_over, node_choice, refusal
 from sharing_affinity.engine.placement.attempt import MAX_ALL_STEPS as MAX_ALL_STEPS
 from sharing_affinity.engine.placement.attempt import MAX_STEPS as MAX_STEPS
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.contest import MAX_COMPARED as MAX_COMPARED
+from sharing_affinity.engine.placement.hand_over import MAX_ORDINARY as MAX_ORDINARY
+from sharing_affinity.engine.placement.hand_over import ORDINARY_DELAY as ORDINARY_DELAY
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.placement.refusal import MANY_NODES as MANY_NODES
@@ -50,10 +52,6 @@ from sharing_affinity.engine.types import (
 from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied
 from sharing_affinity.pools import Pool
 
-MAX_ORDINARY: Final = 64
-"""Maximum number of nodes to search for free ordinary devices before a pod is left to kube-scheduler."""
-ORDINARY_DELAY: Final = 10.0
-"""Seconds until a pod that was left to kube-scheduler is looked at again."""
 REPAIR_DELAY: Final = 5.0
 """Seconds until a claim of a bound pod gets a new allocation. The end of the pod may be observed later than
 that of its allocation."""
@@ -112,7 +110,9 @@ class Placer:
             or self._prefer_ordinary(pod_claims, now, new_uuid)
             or self._place(pod_claims, now, new_uuid, detail)
         )
-        if isinstance(decision, Unplaced) and self._is_for_scheduler(pod_claims, now, last_hope=True):
+        if isinstance(decision, Unplaced) and hand_over.can_serve(
+            self._state, self.reader, pod_claims, now, last_hope=True
+        ):
             return self._leave(pod_claims, now, decision.hints)
         return decision
 
@@ -254,50 +254,22 @@ class Placer:
         self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str]
     ) -> Decision | None:
         """Decide without the claims that ask for ordinary devices first, if these are free."""
-        pod, fewer = pod_claims.pod, ordinary.ordinary_first(pod_claims)
-        if fewer is None or pod.node_name:
+        fewer = hand_over.ordinary_first(pod_claims)
+        if fewer is None or pod_claims.pod.node_name:
             return None
         if fewer.ours:
             decision = self._place(fewer, now, new_uuid, 0)
-            return (
-                None
-                if isinstance(decision, Unplaced) or (isinstance(decision, Placed) and decision.victims)
-                else decision
-            )
-        # kube-scheduler may have a reason against the ordinary devices that the operator does not see.
-        times = [
-            pod.meta.created,
-            *(a.timestamp for a in map(self._state.allocation_of, pod_claims.allocated) if a),
-        ]
-        if pod.refusal is not None and now >= (parse_time(max(times)) or now) + ORDINARY_DELAY:
+            preempts = isinstance(decision, Placed) and decision.victims
+            return None if preempts or isinstance(decision, Unplaced) else decision
+        if hand_over.has_declined(self._state, pod_claims, now):
             return None
-        if self._is_for_scheduler(pod_claims, now, last_hope=False):
+        if hand_over.can_serve(self._state, self.reader, pod_claims, now, last_hope=False):
             return self._leave(pod_claims, now, frozenset({hints.ORDINARY_TAKEN}))
         return None
 
     def _leave(self, pod_claims: PodClaims, now: float, awaited: Hints) -> NotServed:
         finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
         return NotServed(Reason.NOT_OURS, finding, awaited, now + ORDINARY_DELAY)
-
-    def _is_for_scheduler(self, pod_claims: PodClaims, now: float, *, last_hope: bool) -> bool:
-        """Whether kube-scheduler can place the pod, because free ordinary devices match its claims as well.
-
-        As a ``last_hope``, preemption counts, and so do too many nodes to look at.
-        """
-        if not all(map(ordinary.reaches_ordinary, pod_claims.alternatives)):
-            return False
-        attempt = self._attempt(
-            PodClaims(pod_claims.pod, (), (*pod_claims.ours, *pod_claims.others), pod_claims.allocated), now
-        )
-        nodes = ordinary.nodes_with_room(self._state, pod_claims.alternatives[0])
-        for searched, node in enumerate(
-            n for n in nodes if attempt.fits(n) or (last_hope and attempt.victims(n))
-        ):
-            if searched >= MAX_ORDINARY:
-                return last_hope
-            if attempt.search(node) is not None:
-                return True
-        return False
 
     def placement(
         self, pod_claims: PodClaims, solution: Solution, node: Node, now: float, new_uuid: Callable[[], str]
