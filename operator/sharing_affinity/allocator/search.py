@@ -68,7 +68,7 @@ class Search:
         if outcome is not _Outcome.DONE:
             self._check_undone()
             return None
-        results = tuple(tuple(chosen) for chosen in self._results)
+        results = tuple(map(tuple, self._results))
         taken = {c.candidate.id for r in results for c in r if c.keys}
         reused = sum(self._ledger.occupancy(device).state is LockState.LOCKED for device in taken)
         return Solution(results, dict(self._selected), len(taken) - reused, reused)
@@ -147,9 +147,9 @@ class Search:
     def _is_locked_to(self, keys: KeyMap, device: DeviceId) -> bool:
         """Whether claims or this search have locked a device to exactly these keys."""
         occupancy = self._ledger.occupancy(device)
-        if occupancy.state is LockState.CLEAN:
+        if not occupancy.holds:
             return self._locks.get(device) == keys
-        return occupancy.state is LockState.LOCKED and occupancy.keys == keys
+        return occupancy.keys == keys and occupancy.state is LockState.LOCKED
 
     def _place_device(
         self, request: int, leaf: Leaf, order: tuple[Candidate, ...], index: int, start: int
@@ -224,7 +224,7 @@ class Search:
         return True
 
     def _demand(self, leaf: Leaf, candidate: Candidate) -> Demand:
-        key = (id(leaf.spec), id(candidate.entry.device))
+        key = (id(leaf.spec), id(candidate.entry.device.capacity))
         found = self._demands.get(key)
         if found is None:
             found = capacity.demand(leaf.spec.capacity, candidate.entry.device.capacity)
@@ -255,7 +255,7 @@ class Search:
     def _is_repelled(self, leaf: Leaf, candidate: Candidate) -> bool:
         """Whether the request does not tolerate a taint. The operator's own taint does not count."""
         return any(
-            taint.blocks and not taint.is_fence and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
+            not taint.is_fence and taint.blocks and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
             for taint in candidate.entry.taints
         )
 

@@ -99,6 +99,8 @@ class Reader:
     def text(self, key: str, default: str | None = "") -> str:
         """A string. With ``default=None`` it is required and must not be empty."""
         value = self.data.get(key)
+        if type(value) is str and value:
+            return value
         if value is None:
             value = default
         if value is None or (default is None and value == ""):
@@ -147,13 +149,16 @@ class Reader:
 
     def each(self, key: str) -> Iterator[Reader]:
         """The objects in a list."""
+        return iter(()) if self.data.get(key) is None else self._each(key)
+
+    def _each(self, key: str) -> Iterator[Reader]:
         for index, value in enumerate(self.items(key)):
             if type(value) is not dict and not isinstance(value, Mapping):
                 raise self.fail(f"{key}[{index}]", f"is {_type(value)}, not an object")
             yield Reader(value, key, self.document, self, index)
 
     def many(self, key: str, build: Callable[[Reader], T]) -> tuple[T, ...]:
-        return tuple(map(build, self.each(key))) if self.data.get(key) is not None else ()
+        return tuple(map(build, self._each(key))) if self.data.get(key) is not None else ()
 
     def items(self, key: str) -> list[Any]:
         value = self.data.get(key)

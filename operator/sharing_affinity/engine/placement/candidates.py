@@ -32,6 +32,7 @@ def affinity_problem(
     holding = [leaf for claim in requests for request in claim for leaf in request if not leaf.spec.admin]
     pools = [node_pool.pool for node_pool in node_pools if node_pool.pool.affinity]
     settles_at = state.pool_cache.settles_at
+    doubtful = () if state.pool_cache.is_settled(now) else holding
     return Problem(
         pod_claims.ours,
         requests,
@@ -42,7 +43,7 @@ def affinity_problem(
             for leaf in holding
             for pool in pools
         },
-        {c.id: at for leaf in holding for c in leaf.candidates if (at := settles_at(c.id)) > now},
+        {c.id: at for leaf in doubtful for c in leaf.candidates if (at := settles_at(c.id)) > now},
     )
 
 
@@ -56,7 +57,7 @@ def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node,
     return Problem(claims, requests, max_steps, pack=False, keys={}, unsettled={})
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _Candidates:
     """Collects the devices of affinity pools, or of all others."""
 
@@ -65,13 +66,14 @@ class _Candidates:
     affinity: bool
 
     def requests(self, claims: Sequence[Claim]) -> Requests:
-        return tuple(
-            tuple(
-                tuple(self._leaf(index, claim, name, spec) for name, spec in request.alternatives())
+        found = []
+        for index, claim in enumerate(claims):
+            leaves = [
+                tuple([self._leaf(index, claim, name, spec) for name, spec in request.alternatives()])
                 for request in claim.requests
-            )
-            for index, claim in enumerate(claims)
-        )
+            ]
+            found.append(tuple(leaves))
+        return tuple(found)
 
     def _leaf(self, index: int, claim: Claim, name: str, spec: RequestSpec) -> Leaf:
         device_class = self.state.classes.get(spec.device_class)
@@ -81,12 +83,11 @@ class _Candidates:
         if every:
             candidates = tuple(self._all(f"claim {claim.meta.name}, request {name}", spec, device_class))
         else:
-            candidates = tuple(
-                candidate
-                for node_pool in self.node_pools
-                if spec.admin or node_pool.pool.affinity == self.affinity
-                for candidate in self.state.device_index.candidates(node_pool, device_class, spec)
-            )
+            found: list[Candidate] = []
+            for node_pool in self.node_pools:
+                if spec.admin or node_pool.pool.affinity == self.affinity:
+                    found += self.state.device_index.candidates(node_pool, device_class, spec)
+            candidates = tuple(found)
         count = len(candidates) if every else spec.count
         return Leaf(index, name, spec, device_class, candidates, every, count)
 

@@ -63,6 +63,7 @@ class PoolCache:
         self._pools_by_node: dict[str, dict[PoolId, None]] = {}
         self._pools_anywhere: dict[PoolId, None] = {}
         self._fenced_since: dict[DeviceId, float] = {}
+        self._last_fenced = 0.0
         self._fenced_in: dict[PoolId, frozenset[str]] = {}
 
     def put_slice(self, member: ResourceSlice) -> tuple[PoolId, ...]:
@@ -234,6 +235,7 @@ class PoolCache:
             device_id = (*pool_id, name)
             since = min(added[name], now)
             self._fenced_since[device_id] = min(self._fenced_since.get(device_id, since), since)
+            self._last_fenced = max(self._last_fenced, self._fenced_since[device_id])
         if current:
             self._fenced_in[pool_id] = current
         else:
@@ -244,6 +246,10 @@ class PoolCache:
         pool = self.pools.get(device[:2])
         settle = self._settle_in_use if pool is not None and pool.declared else self._options.fence_settle
         return self._fenced_since.get(device, 0.0) + settle
+
+    def is_settled(self, now: float) -> bool:
+        """Whether every taint is certainly old enough. Otherwise ask `settles_at` for each device."""
+        return now >= self._last_fenced + self._settle_in_use
 
     def rule_settles_at(self, driver: str) -> float:
         """When the operator's DeviceTaintRule for a driver is old enough to rely on."""
