@@ -91,6 +91,18 @@ def own_control_plane(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     yield from _started(request, Options(name=f"pytest-own-{os.getpid()}", nodes=0))
 
 
+@pytest.fixture(scope="module")
+def control_plane_with_groups(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """Like `control_plane`, with PodGroups, for the tests of one module; never an attached cluster."""
+    options = Options(
+        name=f"pytest-gang-{os.getpid()}",
+        nodes=0,
+        feature_gates="GenericWorkload=true,DRAWorkloadResourceClaims=true",
+        runtime_config="scheduling.k8s.io/v1beta1=true",
+    )
+    yield from _started(request, options)
+
+
 @pytest.fixture(scope="session")
 def control_plane_1_36(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Like `control_plane`, of the oldest Kubernetes we support; never an attached cluster."""

@@ -39,7 +39,8 @@ class Rule:
     ``ahead``: seconds by which the server's clock, the header Date, is ahead.
     Watches: ``cut``: end the stream after so many events; ``silent``: stop passing events on after so many,
     without closing; ``duplicate``: pass each event on twice; ``late``: hold each event back for so many
-    seconds; ``error``: an in-stream ERROR of this code in place of the first event.
+    seconds; ``error``: an in-stream ERROR of this code in place of the first event; ``flowing``: hold
+    events back while this is not set.
     """
 
     method: str = ""
@@ -60,6 +61,7 @@ class Rule:
     silent: int | None = None
     duplicate: bool = False
     late: float = 0.0
+    flowing: threading.Event | None = None
     error: int = 0
     hits: int = field(default=0, compare=False)
 
@@ -211,6 +213,8 @@ class FaultProxy:
             for name, value in request.headers.items()
             if name.lower() not in ("host", "content-length", "connection", "transfer-encoding")
         }
+        if watch:
+            headers["Accept-Encoding"] = "identity"
         url = self._upstream + urlsplit(str(request.rel_url)).path
         try:
             async with self._session.request(
@@ -263,6 +267,8 @@ class FaultProxy:
                     await out.write(line[: len(line) // 2])
                     self._abort(request)
                     return out
+                while rule.flowing is not None and not rule.flowing.is_set():  # noqa: ASYNC110 - as above
+                    await asyncio.sleep(0.02)
                 if rule.late:
                     await asyncio.sleep(rule.late)
                 await out.write(line + b"\n")

@@ -259,11 +259,13 @@ class Site:
         more: Sequence[Sequence[Json]] = (),
         fenced: bool = True,
         pool: str | None = None,
+        **fields: Any,
     ) -> None:
         """Publish a pool as the NIC driver does: first metadata, then devices, then delete the old
         generation.
 
         ``extractors=None``: no metadata at all. ``more``: further metadata slices of the pool.
+        ``fields`` are added to each device.
         """
         pool = pool or node
         old = [path for path in self._slices if f"/{pool}-" in path]
@@ -288,7 +290,7 @@ class Site:
             "spec": {
                 **where,
                 "pool": {**identity, "resourceSliceCount": 1},
-                "devices": [self.device(name, slots, fenced) for name in devices],
+                "devices": [self.device(name, slots, fenced) | fields for name in devices],
             },
         }
         self._add_slice("/apis/resource.k8s.io/v1/resourceslices", body)
@@ -396,16 +398,6 @@ class Site:
         }
         stored: Json = self.cluster.request("POST", self.path("pod"), body)
         return stored
-
-    def beside(self, label: str) -> Json:
-        """Affinity of a pod that only wants to be where a pod of this label is, in a form that node choice
-        does not model: its namespaces are chosen by label."""
-        term = {
-            "topologyKey": "kubernetes.io/hostname",
-            "labelSelector": {"matchLabels": {"beside": label}},
-            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": self.namespace}},
-        }
-        return {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
 
     def run(self, name: str, subnet: str | None = "a", **spec: Any) -> None:
         """A claim and a pod of the same name."""

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import structlog
 from harness.operator import Process, Site, install, running
+from harness.scheduler import Scheduler, second_scheduler
 
 from e2e.cluster import Cluster
 
@@ -32,6 +33,13 @@ def site(control_plane: Cluster, namespace: str) -> Iterator[Site]:
     made = Site(control_plane, namespace)
     yield made
     made.close()
+
+
+@pytest.fixture
+def scheduler(site: Site, tmp_path: Path) -> Iterator[Scheduler]:
+    """A second kube-scheduler, for pods that name it."""
+    with second_scheduler(site, tmp_path) as started:
+        yield started
 
 
 @pytest.fixture

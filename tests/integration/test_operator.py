@@ -12,10 +12,11 @@ from typing import Any
 
 import pytest
 from harness.operator import FINALIZER, RECORD, SUBNET, Process, Site, eventually
+from harness.scheduler import PICKY, SERVED
 
 pytestmark = pytest.mark.integration
 
-FLAGS = ("--fence-settle", "0.2", "--grace", "2", "--cool-down", "2", "--exclusion", "1")
+FLAGS = ("--fence-settle", "0.2", "--grace", "2", "--cool-down", "2", "--exclusion", "1", *SERVED)
 
 
 def test_requests_of_the_operator_have_their_own_priority(operator: Process, site: Site) -> None:
@@ -381,8 +382,7 @@ def test_claims_of_templates(operator: Process, site: Site) -> None:
 
 def test_a_preempting_pod_gets_its_devices_on_the_nominated_node(operator: Process, site: Site) -> None:
     """Both nodes are full: the claim is allocated where preemption can make room, and the scheduler evicts
-    and binds there. What it first failed for was the cpu, so it looks again when some pod ends, not when
-    the claim is allocated (docs/limitations.md)."""
+    and binds there."""
     for name, value in (("low", 1), ("high", 1000)):
         site.create_cluster(
             "/apis/scheduling.k8s.io/v1/priorityclasses",
@@ -392,8 +392,6 @@ def test_a_preempting_pod_gets_its_devices_on_the_nominated_node(operator: Proce
     for node in nodes:
         site.publish(node, ["eth1", "eth2"])
     container = {"name": "main", "image": "none"}
-    body = {"containers": [container], "nodeName": nodes[0], "terminationGracePeriodSeconds": 0}
-    site.cluster.request("POST", site.path("pod"), {"metadata": {"name": "bystander"}, "spec": body})
 
     def run(name: str, subnet: str, priority: str, node: str = "") -> None:
         site.claim(name, subnet)
@@ -408,9 +406,6 @@ def test_a_preempting_pod_gets_its_devices_on_the_nominated_node(operator: Proce
     run("low-2", "b", "low", nodes[1])
     site.until_bound("low-1", "low-2")
     run("high", "b", "high")
-    eventually("the allocation", lambda: site.allocation("high"))
-    assert not site.node_of("high")
-    site.delete_pod("bystander")
     site.until_bound("high")
 
     # Packing: the node of the same lock, and the other's pod was left alone.
@@ -449,9 +444,9 @@ def test_a_missing_pool_keeps_its_holders(operator: Process, site: Site) -> None
 
 
 def never_bound(site: Site, name: str, subnet: str) -> None:
-    """A pod the operator serves and the stock scheduler can't bind anywhere."""
+    """A pod the operator serves and its scheduler can't bind anywhere."""
     site.claim(name, subnet)
-    site.pod(name, affinity=site.beside("nobody"))
+    site.pod(name, schedulerName=PICKY)
 
 
 def test_an_allocation_on_a_deleted_node_is_freed(operator: Process, site: Site) -> None:
@@ -463,6 +458,7 @@ def test_an_allocation_on_a_deleted_node_is_freed(operator: Process, site: Site)
     eventually("the release", lambda: site.allocation("a") is None)
 
 
+@pytest.mark.usefixtures("scheduler")
 def test_the_device_of_an_unschedulable_pod_goes_to_another_after_the_grace_time(
     operator: Process, site: Site
 ) -> None:

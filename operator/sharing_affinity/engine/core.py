@@ -15,6 +15,7 @@ from sharing_affinity.api import BadObject, Claim, DeviceClass, Record, parse_al
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
+from sharing_affinity.engine.follow_ups import FollowUps, guarded, needs_guard
 from sharing_affinity.engine.hints import evaluated
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
@@ -30,6 +31,7 @@ from sharing_affinity.engine.types import (
     Decision,
     DriverStatus,
     Event,
+    FollowUp,
     MixedDevice,
     Notice,
     Options,
@@ -69,6 +71,7 @@ class Engine:
         self.options = options or Options()
         self._state = ClusterState(self.options, extractions, selectors)
         self._decider = Placer(self._state)
+        self._follow_ups = FollowUps(self._state)
         self._pools: set[PoolId] = set()
         self._slices: set[str] = set()
         self._problems: list[BadObject] = []
@@ -221,7 +224,10 @@ class Engine:
 
         ``new_uuid`` creates share IDs. ``now`` becomes the allocationTimestamp, in whole seconds.
         """
-        return self._decider.decide(pod, now, new_uuid)
+        decision = self._decider.decide(pod, now, new_uuid)
+        if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
+            return guarded(decision)
+        return decision
 
     def explain(self, pod: PodKey, now: float) -> Decision:
         """As :meth:`decide`, but the diagnosis covers every node in detail."""
@@ -307,6 +313,18 @@ class Engine:
     def releases(self, now: float) -> tuple[Release, ...]:
         """The next steps to free unused allocations. Call this after changes, and regularly."""
         return releases.releases(self._state, now, lambda pod: self.decide(pod, now, lambda: ""))
+
+    def follow_ups(self, now: float) -> tuple[FollowUp, ...]:
+        """The steps that are due to bring placed pods to their nodes."""
+        return self._follow_ups.due(now)
+
+    def expects_follow_ups(self) -> bool:
+        """Whether :meth:`follow_ups` has to be called soon, also if nothing changes."""
+        return self._follow_ups.expected
+
+    def checked(self, check: FollowUp) -> None:
+        """The API server shows the pod of a `Step.CHECK` without node and nomination. Its claim may move."""
+        self._follow_ups.checked(check)
 
     def withdrawn(self) -> tuple[str, ...]:
         """Assumed claims, by UID, whose devices were given back to kube-scheduler since the last call. Their

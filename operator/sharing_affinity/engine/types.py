@@ -139,6 +139,8 @@ class ClaimWrite:
     record: Record
     reserved_for: Mapping[str, str]
     finalizers: tuple[str, ...] = ()
+    guarded: bool = False
+    """Add the guard to ``status.reservedFor``: the pod has to wait for its victims or its gang."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,6 +302,31 @@ class Release:
     resource_version: str
     reason: str
     pods: Mapping[str, str] = field(default_factory=dict)
+
+
+class Step(StrEnum):
+    NOMINATE = "wake by nomination"
+    """To kube-scheduler, the end of a nomination frees resources, ports and volumes."""
+    LABEL = "wake by label"
+    """To kube-scheduler, other labels may satisfy inter-pod affinity."""
+    UNMARK = "remove mark"
+    UNGUARD = "remove guard"
+    CHECK = "end cool-down"
+
+
+@dataclass(frozen=True, slots=True)
+class FollowUp:
+    """A step for a pod, or with `Step.UNGUARD` for a claim.
+
+    In a cool-down, ``claim`` is the pod's claim, which was deallocated at resourceVersion ``cleared``."""
+
+    step: Step
+    namespace: str
+    name: str
+    uid: str
+    resource_version: str
+    claim: str = ""
+    cleared: str = ""
 
 
 class DeviceState(StrEnum):

@@ -37,6 +37,7 @@ from sharing_affinity.engine import (
     Placed,
     Release,
 )
+from sharing_affinity.engine.types import FollowUp
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
 from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
@@ -60,6 +61,8 @@ RELEASES: Final = 0.5
 """Seconds between two searches for allocations to release."""
 RELEASES_SHARE: Final = 0.1
 """Maximum share of the time for these searches. Among a thousand idle allocations, one takes long."""
+FOLLOW_UPS: Final = 0.1
+"""Seconds between two searches for follow-ups. They get the same share of the time as releases."""
 
 log = structlog.get_logger("controller")
 
@@ -101,6 +104,7 @@ class _Result:
     releases: tuple[Release, ...] = ()
     search: float = 0.0
     """The seconds that it took to find the releases."""
+    follow_ups: tuple[FollowUp, ...] = ()
     notices: tuple[Notice, ...] = ()
     withdrawn: tuple[str, ...] = ()
     changes: Changes = field(default_factory=Changes)
@@ -150,6 +154,8 @@ class Controller:
         """The minimum number of extractions that decisions wait for."""
         self._next_at = 0.0
         self._released_at = self._search = 0.0
+        self._follow_at = 0.0
+        """When to search for follow-ups next. Only the engine's thread uses this."""
         self.reporting = Reporting(recorder, conditions, views, metrics, clock=clock, new_uuid=new_uuid)
         self.lost_writes = LostWrites(writer, self.ask, self._may_decide, clock)
         self.writes = ClaimWrites(
@@ -358,12 +364,18 @@ class Controller:
                 began = time.perf_counter()
                 result.releases = engine.releases(now)
                 result.search = time.perf_counter() - began
+            if now >= self._follow_at:
+                began = time.perf_counter()
+                result.follow_ups = engine.follow_ups(now)
+                self._follow_at = now + max(FOLLOW_UPS, (time.perf_counter() - began) / RELEASES_SHARE)
             result.remaining = engine.extract(0)
         if orders.shown is not None:
             result.shown = orders.shown.look_up(engine, time.perf_counter() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
         result.withdrawn = engine.withdrawn()
         result.next_at = engine.next_at()
+        if engine.expects_follow_ups():
+            result.next_at = min(result.next_at, self._follow_at)
         return result
 
     def _apply(self, item: _Changes) -> None:
@@ -414,6 +426,8 @@ class Controller:
         self.writes.withdraw(result.withdrawn)
         for release in result.releases if may_write else ():
             self.writes.release(release)
+        for order in result.follow_ups if may_write else ():
+            self.writes.follow_up(order)
 
     def _forget(self, placed: Placed) -> None:
         def forget(engine: Engine) -> None:

@@ -18,7 +18,7 @@ from enum import StrEnum
 from random import Random
 from typing import Any
 
-from sharing_affinity.api import names, reasons
+from sharing_affinity.api import marks, names, reasons
 from sharing_affinity.api.record import decode, matches
 from sharing_affinity.engine import Release
 from sharing_affinity.runtime.kube import snapshot
@@ -53,6 +53,7 @@ class Action(StrEnum):
     REFUTE = "take record and finalizer off: the claim has no allocation"
     DISOWN = "take the record off; allocation and finalizer stay with the pods that use them"
     CONDITIONS = "take the operator's conditions off"
+    UNMARK = "remove the mark that was set to wake the pod"
     DELETE = "delete"
     OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
 
@@ -123,6 +124,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
         for claim in objects["ResourceClaim"]
         if names.RECORD_ANNOTATION in (claim["metadata"].get("annotations") or {})
     ]
+    found += [_leftover(pod, Action.UNMARK) for pod in objects["Pod"] if marks.unmarking(pod)]
     found += [_leftover(pod, Action.CONDITIONS) for pod in objects["Pod"] if any(_ours_on_pod(pod))]
     found += [
         _leftover(s, Action.CONDITIONS) for s in objects["SharingAffinitySlice"] if any(_ours_on_slice(s))
@@ -176,7 +178,19 @@ class Remover:
 
     async def _remove(self, leftover: Leftover) -> str:
         meta = leftover.raw["metadata"]
+        if marks.GUARD in _consumers(leftover.raw):
+            raw = await self._writer.unguard(leftover.raw)
+            leftover, meta = dataclasses.replace(leftover, raw=raw), raw["metadata"]
         match leftover.action:
+            case Action.UNMARK:
+                path, patch = (
+                    PODS.item(meta["namespace"], meta["name"], "status"),
+                    marks.unmarking(leftover.raw),
+                )
+                await self._writer.send(
+                    meta["namespace"], "PATCH", path, body=patch, content_type=MERGE_PATCH
+                )
+                return ""
             case Action.FREE:
                 order = Release(
                     meta["namespace"], meta["name"], meta["uid"], meta["resourceVersion"], "uninstalled"
@@ -238,9 +252,14 @@ def _claim_action(claim: Mapping[str, Any], used: set[tuple[str, str]]) -> Actio
     meta, status = claim["metadata"], claim.get("status") or {}
     if not status.get("allocation"):
         return Action.REFUTE
-    if status.get("reservedFor") or (meta["namespace"], meta["name"]) in used or not _allocated_by_us(claim):
+    reserved = _consumers(claim) - {marks.GUARD}
+    if reserved or (meta["namespace"], meta["name"]) in used or not _allocated_by_us(claim):
         return Action.DISOWN
     return Action.FREE
+
+
+def _consumers(claim: Mapping[str, Any]) -> set[str]:
+    return {entry["uid"] for entry in (claim.get("status") or {}).get("reservedFor") or ()}
 
 
 def _allocated_by_us(claim: Mapping[str, Any]) -> bool:

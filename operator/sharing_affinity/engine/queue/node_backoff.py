@@ -3,15 +3,22 @@
 1. During a cool-down the claim can only be allocated on the same node. kube-scheduler may still be binding a
    pod there, and uses any allocation that it finds on the claim, without checking the node again.
 2. kube-scheduler deallocates a claim if the pod does not fit on the node after all. Then the pod avoids the
-   node for a while, longer each time.
+   node for a while, longer each time. After a failed binding condition the first pause is short, because the
+   next attempt on the same device may succeed.
+
+:mod:`follow_ups` ends a cool-down early.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.types import Options, PodKey
+
+BRIEF: Final = 1.0
+"""Seconds of the first exclusion after a failed binding condition. Enough to move to another node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +28,8 @@ class Cleared:
     node: str
     until: float
     pods: frozenset[str]
+    version: str = ""
+    """The first resourceVersion that showed the claim without the allocation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,11 +47,13 @@ class NodeBackoff:
     def __init__(self, options: Options) -> None:
         self._options = options
         self.cleared: dict[str, Cleared] = {}
+        self.told: dict[PodKey, str] = {}
+        """Waiting pods whose refusal said that kube-scheduler cleared a claim, with that resourceVersion."""
         self._exclusions: dict[tuple[PodKey, str], dict[str, Exclusion]] = {}
 
-    def clear(self, claim_uid: str, node: str, pods: frozenset[str], now: float) -> None:
+    def clear(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str = "") -> None:
         """A claim on this node was deallocated: begin its cool-down, which ends at once with these pods."""
-        self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods)
+        self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods, version)
 
     def pod_ended(self, claim_uid: str, pod_uid: str) -> None:
         """End the cool-down of a claim if no other pod can be on the way to its node."""
@@ -55,12 +66,19 @@ class NodeBackoff:
         else:
             del self.cleared[claim_uid]
 
-    def exclude(self, pod: Pod, node: str, now: float) -> None:
+    def exclude(self, pod: Pod, node: str, now: float, *, briefly: bool = False) -> None:
         """Exclude a node for a pod, longer each time."""
         mine = self._exclusions.setdefault((pod.key, pod.meta.uid), {})
         times = mine[node].times + 1 if node in mine else 1
-        until = now + self._options.exclusion * min(2 ** (times - 1), 16)
-        mine[node] = Exclusion(node, until, times)
+        usual = self._options.exclusion
+        first = min(BRIEF, usual) if briefly else usual
+        mine[node] = Exclusion(node, now + min(first * 2 ** min(times - 1, 16), 16 * usual), times)
+
+    def allow(self, pod: Pod, node: str, now: float) -> None:
+        """End the exclusion of a node. The next one is still longer."""
+        mine = self.of(pod)
+        if (exclusion := mine.get(node)) is not None:
+            mine[node] = replace(exclusion, until=min(now, exclusion.until))
 
     def of(self, pod: Pod) -> dict[str, Exclusion]:
         """The nodes that a pod avoids or avoided."""

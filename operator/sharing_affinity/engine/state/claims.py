@@ -15,6 +15,7 @@ from sharing_affinity.api import (
     Allocation,
     Claim,
 )
+from sharing_affinity.api.marks import GUARD
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
@@ -43,6 +44,7 @@ class ClaimTracker:
         self._claims, self._assumptions, self._holders = claims, assumptions, holders
         self._extractor_health, self._pools, self._pods = extractor_health, pools, pods
         self.notices: list[Notice] = []
+        self.guarded: dict[ClaimKey, None] = {}
 
     def apply(self, claim: Claim, now: float) -> Changes:
         before = self._claims.get(claim.key)
@@ -51,6 +53,10 @@ class ClaimTracker:
             changes = self._claim_gone(before, now)
             before = None
         self._claims[claim.key] = claim
+        if GUARD in claim.reserved_for:
+            self.guarded[claim.key] = None
+        else:
+            self.guarded.pop(claim.key, None)
         uid = claim.meta.uid
         unsettled = self._assumptions.is_unsettled(before) if before is not None else False
         if claim.record is not None and _is_past_its_write(claim, before):
@@ -100,6 +106,7 @@ class ClaimTracker:
 
     def _claim_gone(self, claim: Claim, now: float) -> Changes:
         uid = claim.meta.uid
+        self.guarded.pop(claim.key, None)
         self._pods.idle.pop(claim.key, None)
         self._assumptions.ended.pop(uid, None)
         self._assumptions.open_records.pop(uid, None)

@@ -86,6 +86,8 @@ class ClusterState:
         self.pods_of_claim = self._pods.pods_of_claim
         self.idle = self._pods.idle
         self.tried = self._pods.tried
+        self.asleep = self._pods.asleep
+        self.marked = self._pods.marked
         self.bare = self._pods.bare
         self.lasting_hints = self._pods.lasting_hints
         self.live_pods = self._pods.live_pods
@@ -104,6 +106,7 @@ class ClusterState:
             self.claims, self._assumptions, self.holders, self.extractor_health, self._pools, self._pods
         )
         self.notices = self._claims.notices
+        self.guarded = self._claims.guarded
         self.assume = self._claims.assume
         self.confirm = self._claims.confirm
         self.doubt = self._claims.doubt

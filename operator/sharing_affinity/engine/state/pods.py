@@ -11,6 +11,7 @@ from sharing_affinity.api import (
     DeviceClass,
     Node,
     Pod,
+    marks,
 )
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
@@ -50,6 +51,10 @@ class PodTracker:
         """When kube-scheduler last placed or refused a pod."""
         self.bare: dict[PodKey, float] = {}
         """Bound pods with an unallocated claim, and since when."""
+        self.asleep: dict[PodKey, None] = {}
+        """Pods that may preempt, and that kube-scheduler does not try again for their allocation."""
+        self.marked: dict[PodKey, None] = {}
+        """Pods with a mark for waking. `pods` has them without the mark."""
 
     def apply(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
@@ -57,7 +62,7 @@ class PodTracker:
         if before is not None and before.meta.uid != pod.meta.uid:
             changes = self._pod_gone(before, now)
             before = None
-        self.pods[pod.key] = pod
+        self.pods[pod.key] = pod = self._without_marks(pod)
         for key in self._claim_keys(before) - self._claim_keys(pod) if before is not None else ():
             self._unlink(key, pod.key)
         for key in self._claim_keys(pod):
@@ -79,6 +84,15 @@ class PodTracker:
             given |= _moved(pod)
         return changes | Changes(frozenset(given))
 
+    def _without_marks(self, pod: Pod) -> Pod:
+        named = pod.nominated_node == marks.WAKING_NODE
+        if not named and marks.WAKING_LABEL not in pod.labels:
+            self.marked.pop(pod.key, None)
+            return pod
+        self.marked[pod.key] = None
+        labels = {name: value for name, value in pod.labels.items() if name != marks.WAKING_LABEL}
+        return replace(pod, labels=labels, nominated_node="" if named else pod.nominated_node)
+
     def remove(self, key: PodKey, now: float) -> Changes:
         pod = self.pods.pop(key, None)
         return self._pod_gone(pod, now) if pod is not None else Changes()
@@ -89,6 +103,8 @@ class PodTracker:
         self.node_backoff.forget_pod(pod)
         self.pending.drop(pod.key)
         self.bare.pop(pod.key, None)
+        self.asleep.pop(pod.key, None)
+        self.marked.pop(pod.key, None)
         given = self._follow_tie(pod, _tie(pod), now, gone=True)
         freed = self.usage.drop(pod.key)
         return Changes(given | (_left(pod, freed) if freed else frozenset()))
@@ -99,6 +115,10 @@ class PodTracker:
         ended = gone or _tie(pod).ended
         if ended or pod.node_name:
             self.tried.pop(pod.key, None)
+            self.node_backoff.told.pop(pod.key, None)
+        else:
+            # The nomination may end before the claim is allocated again.
+            self.node_backoff.allow(pod, pod.nominated_node, now)
         keys = self._claim_keys(pod)
         for claim in (self._claims[key] for key in keys if key in self._claims):
             self.note_idle(claim, now)
@@ -110,6 +130,8 @@ class PodTracker:
         claims = [self._claims.get(key) for key in self._claim_keys(pod)]
         if claims and all(c is not None and c.allocation is not None for c in claims):
             self.tried[pod.key] = None
+        if pod.refusal is not None and pod.refusal.deallocated:
+            self.node_backoff.told[pod.key] = pod.meta.resource_version
 
     def _waits(self, pod: Pod) -> bool:
         """Whether the operator may have to allocate a claim for the pod."""
@@ -212,12 +234,14 @@ class PodTracker:
             uid for uid, pod in waiting.items() if node is not None and static_reason(pod, node) is None
         ]
         if coming:
-            self.node_backoff.clear(claim.meta.uid, name, frozenset(coming), now)
+            self.node_backoff.clear(claim.meta.uid, name, frozenset(coming), now, claim.meta.resource_version)
         if any(uid not in waiting for uid in before.reserved_for):
             return
+        briefly = before.allocation is not None and before.allocation.binding_conditions
         for uid in before.reserved_for or waiting:
             self.tried.pop(waiting[uid].key, None)
-            self.node_backoff.exclude(waiting[uid], name, now)
+            self.node_backoff.exclude(waiting[uid], name, now, briefly=briefly)
+            self.node_backoff.allow(waiting[uid], waiting[uid].nominated_node, now)
 
     def live_pods(self, claim: Claim) -> list[Pod]:
         """The pods that reference a claim and have not ended."""
@@ -244,9 +268,14 @@ class PodTracker:
     def pin(self, pod: Pod) -> str:
         """Count a pod on its node, or on the only node that it can get. Returns the node that has more room
         now."""
+        placed = not pod.node_name and not pod.finished and self._is_coming(pod)
+        if placed and _sleeps(pod):
+            self.asleep[pod.key] = None
+        else:
+            self.asleep.pop(pod.key, None)
         if pod.finished:
             return self.usage.drop(pod.key)
-        coming = self.pinned_node(pod) if self._is_coming(pod) else ""
+        coming = self.pinned_node(pod) if placed else ""
         return self.usage.assign(pod, pod.node_name or coming or pod.nominated_node)
 
     def _is_coming(self, pod: Pod) -> bool:
@@ -282,6 +311,11 @@ class PodTracker:
 def _lives(pod: Pod, claim: Claim) -> bool:
     """Whether a pod that references the claim has not ended, and may use the claim."""
     return not pod.finished and not pod.meta.deleting and claim.owner_pod in ("", pod.meta.uid)
+
+
+def _sleeps(pod: Pod) -> bool:
+    refused = pod.refusal is not None and pod.refusal.no_node and not pod.refusal.for_claims
+    return refused and pod.preempts and not pod.nominated_node and not pod.meta.deleting
 
 
 def _discard(pods: dict[ClaimKey, set[PodKey]], claim: ClaimKey, pod: PodKey) -> None:

@@ -1,4 +1,4 @@
-"""The writes that are in progress: allocations and releases.
+"""The writes that are in progress: allocations, follow-ups and releases.
 
 Each placement has its own task. The task waits for the allocations that the placement relies on, lets the
 writer write the claims, and reports to the engine how each write ended. The engine counts a device as held
@@ -19,9 +19,11 @@ import structlog
 
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import ClaimWrite, Engine, Placed, Release
+from sharing_affinity.engine.types import FollowUp
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Reporting
+from sharing_affinity.runtime.writes.follow_ups import follow_up
 from sharing_affinity.runtime.writes.lost_writes import Ask, LostWrites
 from sharing_affinity.runtime.writes.writer import Result, Writer
 
@@ -57,6 +59,7 @@ class ClaimWrites:
         """By claim, whether its write has succeeded; kept until the engine knows."""
         self._withdrawn: WeakSet[asyncio.Future[bool]] = WeakSet()
         self._releasing: set[str] = set()
+        self._following: set[str] = set()
 
     @property
     def busy(self) -> bool:
@@ -80,6 +83,13 @@ class ClaimWrites:
             self._releasing.add(release.uid)
             self._start(self._release(release))
 
+    def follow_up(self, order: FollowUp) -> None:
+        """Take a step, unless one for the same object is in progress."""
+        if order.uid not in self._following:
+            self._following.add(order.uid)
+            task = self._start(follow_up(order, self._writer, self._ask))
+            task.add_done_callback(lambda _: self._following.discard(order.uid))
+
     async def drain(self, seconds: float = float("inf")) -> bool:
         """Wait for the writes in flight; False when some had to be cut short after ``seconds``."""
         pending: set[asyncio.Task[None]] = set(self._tasks)
@@ -99,10 +109,11 @@ class ClaimWrites:
         await self._ask(lambda engine: [engine.doubt(uid) for uid in engine.assumed()])
         self._lost.add()
 
-    def _start(self, work: Coroutine[Any, Any, None]) -> None:
+    def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.ensure_future(work)
         self._tasks.add(task)
         task.add_done_callback(self._ended)
+        return task
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)

@@ -59,7 +59,7 @@ class ClaimsClient(Client):
         """See `Client.request`."""
         delivered = next((feed.delivered for feed in self._feeds if feed.kind is CLAIMS), 0)
         answer = await super().request(method, path, **options)
-        if method != "GET":
+        if method != "GET" and "/resourceclaims/" in path:
             version, before = (claim["metadata"]["resourceVersion"] for claim in (answer, options["body"]))
             # The answer to a write without an effect has the previous version.
             if version != before and int(version) <= delivered and not self._failed.done():

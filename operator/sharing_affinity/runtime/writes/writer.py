@@ -28,7 +28,7 @@ from weakref import WeakValueDictionary
 
 import structlog
 
-from sharing_affinity.api import names, quantity
+from sharing_affinity.api import marks, names, quantity
 from sharing_affinity.api.decoding import decode
 from sharing_affinity.api.record import encode
 from sharing_affinity.engine import ClaimWrite, Release
@@ -98,7 +98,8 @@ class Writer:
         status = prepared.get("status") or {}
         if status.get("allocation"):
             return Result(order.uid, Outcome.TAKEN)
-        changed = {**status, "allocation": order.allocation, "reservedFor": [order.reserved_for]}
+        consumers = [order.reserved_for, marks.GUARD_ENTRY] if order.guarded else [order.reserved_for]
+        changed = {**status, "allocation": order.allocation, "reservedFor": consumers}
         tries = 0
 
         def put(within: float) -> Awaitable[Any]:
@@ -147,6 +148,23 @@ class Writer:
         changed) or `NoAnswerError`."""
         await self._drop_record(claim, list(claim["metadata"].get("finalizers") or ()))
 
+    async def unguard(self, claim: Mapping[str, Any]) -> Any:
+        """Remove the guard from this version of a claim, and return the claim. Raises as `send` does."""
+        meta, status = claim["metadata"], claim.get("status") or {}
+        kept = [entry for entry in status.get("reservedFor") or () if entry["uid"] != marks.GUARD]
+        path = CLAIMS.item(meta["namespace"], meta["name"], "status")
+        body = {**claim, "status": {**status, "reservedFor": kept}}
+        return await self.send(meta["namespace"], "PUT", path, body=body)
+
+    async def send(self, namespace: str, method: str, path: str, **options: Any) -> Any:
+        """Send a request once, within the lease and the limits. Raises `ApiError` or `NoAnswerError`."""
+        async with self._slot(namespace):
+            await self._pacer.wait()
+            within = min(self._timeout, self._budget())
+            if within <= 0:
+                raise NoAnswerError("the lease does not cover a request now", sent=False)
+            return await self._client.request(method, path, within=within, **options)
+
     async def release(self, order: Release) -> Result:
         """Take the next step to free an allocation: remove the reservation, or else the allocation, the
         record and the finalizer."""
@@ -174,7 +192,7 @@ class Writer:
         # Read the pods after the claim: a later change of a pod also changes the claim, or finds it changed.
         for uid, name in order.pods.items():
             pods = await self._step(partial(self._pods_named, order.namespace, name))
-            if any(pod["metadata"]["uid"] == uid and _may_be_bound(pod) for pod in pods):
+            if any(pod["metadata"]["uid"] == uid and may_be_bound(pod) for pod in pods):
                 return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
         if not reservations:
             del status["allocation"]
@@ -373,9 +391,9 @@ def classify(error: ApiError) -> tuple[Outcome, str]:
     return Outcome.REJECTED, text
 
 
-def _may_be_bound(pod: Mapping[str, Any]) -> bool:
+def may_be_bound(pod: Mapping[str, Any]) -> bool:
     """Whether a pod has a node or is nominated for one, so that kube-scheduler may bind it."""
-    return bool(pod["spec"].get("nodeName") or (pod.get("status") or {}).get("nominatedNodeName"))
+    return bool(pod["spec"].get("nodeName") or marks.nomination(pod))
 
 
 def same_devices(sent: Mapping[str, Any], stored: Mapping[str, Any] | None) -> bool:

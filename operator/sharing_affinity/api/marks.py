@@ -1,0 +1,43 @@
+"""What the operator puts on a pod or a claim for a short time, to steer kube-scheduler.
+
+A leader can end before it has removed a mark. So the next leader and ``cleanup`` have to recognize them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from sharing_affinity.api import names
+
+WAKING_NODE: Final = "waking.sharingaffinity.invalid"
+"""In ``status.nominatedNodeName`` of a pod. No node has this name, and it is no nomination."""
+WAKING_LABEL: Final = f"{names.GROUP}/waking"
+GUARD: Final = "sharing-affinity-guard"
+"""The UID of `GUARD_ENTRY`."""
+GUARD_ENTRY: Final = {"apiGroup": names.GROUP, "resource": "guards", "name": "scheduling", "uid": GUARD}
+"""In ``status.reservedFor`` of a claim. kube-scheduler does not clear a claim that has another consumer."""
+
+
+def nomination(pod: Mapping[str, Any]) -> str:
+    """Return the node that kube-scheduler has nominated for a pod (raw JSON), or an empty name."""
+    name = (pod.get("status") or {}).get("nominatedNodeName") or ""
+    return "" if name == WAKING_NODE else name
+
+
+def marking(version: str, *, label: bool) -> dict[str, Any]:
+    """Return the merge patch that marks a pod of this resourceVersion."""
+    if label:
+        return {"metadata": {"resourceVersion": version, "labels": {WAKING_LABEL: ""}}}
+    return {"metadata": {"resourceVersion": version}, "status": {"nominatedNodeName": WAKING_NODE}}
+
+
+def unmarking(pod: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Return the merge patch that removes the marks from this version of a pod, if it has any."""
+    meta = pod["metadata"]
+    patch: dict[str, Any] = {"metadata": {"resourceVersion": meta["resourceVersion"]}}
+    if labelled := WAKING_LABEL in (meta.get("labels") or {}):
+        patch["metadata"]["labels"] = {WAKING_LABEL: None}
+    if named := (pod.get("status") or {}).get("nominatedNodeName") == WAKING_NODE:
+        patch["status"] = {"nominatedNodeName": None}
+    return patch if labelled or named else None

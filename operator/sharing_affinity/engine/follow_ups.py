@@ -1,0 +1,176 @@
+"""Finds the requests that bring a pod from its allocation to its node. Most pods need none.
+
+**Waking.** kube-scheduler tries a pod again only for events that concern the reasons of its refusal. If every
+node was full, an allocation is no such event, although preemption would succeed now. So the pod gets a mark
+for a moment (:mod:`marks`). This is repeated a few times, because kube-scheduler may see the claim late.
+
+**The guard.** kube-scheduler clears an allocation when an attempt fails, also if the pod only waits for its
+victims or its gang. So such an allocation is written with a guard. The guard goes when a pod of the claim is
+bound, when none waits, when kube-scheduler does not preempt, or after some time without a nomination.
+
+**Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
+(`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
+
+kube-scheduler does not write a refusal that equals the one in its cache. So the proof is lost if its next
+attempt is faster than its watch of pods. Then the pod is woken, and may try the refused node once more, which
+leads to new refusals.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.marks import GUARD
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.versions import older
+from sharing_affinity.engine.types import FollowUp, Placed, Step
+
+WAKE_DELAY: Final = 0.1
+"""Seconds that kube-scheduler gets to see an allocation before the pod is woken."""
+MAX_WAKES: Final = 6
+GUARD_TIME: Final = 15.0
+"""Seconds that a guard stays without a nomination. kube-scheduler's longest back-off is 10 seconds."""
+PROOF_DELAY: Final = 0.5
+"""Seconds after which kube-scheduler has normally written the refusal that follows a change of a claim."""
+FIRST_PAUSE: Final = 1.0
+"""Seconds until a step that is still needed is repeated. Doubles up to 64-fold."""
+
+_Needed = Iterator[tuple[FollowUp, float]]
+"""Steps, each with the seconds for which it has to be needed before it is taken."""
+
+
+class FollowUps:
+    """Derives the steps from the state, and remembers only when to repeat them."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._tries: dict[Hashable, tuple[float, int]] = {}
+        """For each needed step, when it is due and how often it was taken."""
+
+    @property
+    def expected(self) -> bool:
+        """Whether a step may become due without a further event."""
+        state = self._state
+        return bool(self._tries or state.asleep or state.marked or state.guarded or state.node_backoff.told)
+
+    def due(self, now: float) -> tuple[FollowUp, ...]:
+        found = []
+        before, self._tries = self._tries, {}
+        for step, delay in (*self._wakes(), *self._marks(), *self._guards(), *self._moves(now)):
+            key = (step.step, step.uid, step.cleared, delay)
+            due, times = before.get(key, (now + delay, 0))
+            spent = times >= MAX_WAKES and step.step in (Step.NOMINATE, Step.LABEL)
+            if due <= now and not spent:
+                found.append(step)
+                if step.cleared and step.step is not Step.CHECK and not times:
+                    self._allow_same_node(step, now)
+                due, times = now + FIRST_PAUSE * 2 ** min(times, 6), times + 1
+            self._tries[key] = (due, times)
+        return tuple(found)
+
+    def checked(self, check: FollowUp) -> None:
+        """See :meth:`Engine.checked`."""
+        state = self._state
+        claim = state.claims.get((check.namespace, check.claim))
+        cleared = state.node_backoff.cleared.get(claim.meta.uid) if claim is not None else None
+        if claim is not None and cleared is not None and cleared.version == check.cleared:
+            del state.node_backoff.cleared[claim.meta.uid]
+            state.pending.happened([hints.claim(*claim.key)])
+
+    def _allow_same_node(self, step: FollowUp, now: float) -> None:
+        state = self._state
+        claim = state.claims[step.namespace, step.claim]
+        node = state.node_backoff.cleared[claim.meta.uid].node
+        state.node_backoff.allow(state.pods[step.namespace, step.name], node, now)
+        state.pending.happened([hints.claim(*claim.key)])
+
+    def _claims(self, pod: Pod) -> list[Claim]:
+        found = (self._state.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims)
+        return [claim for claim in found if claim is not None]
+
+    def _wakes(self) -> _Needed:
+        state = self._state
+        for pod in (state.pods[key] for key in state.asleep):
+            claims = self._claims(pod)
+            if any(c.meta.uid in state.assumed for c in claims) or not any(c.record for c in claims):
+                continue
+            # Only preemption can change the answer. Its victims may have come after the decision.
+            beside = state.usage.load(state.pinned_node(pod)).pods.values()
+            if any(GUARD in c.reserved_for for c in claims) or any(p.priority < pod.priority for p in beside):
+                yield _on(pod, _way_to_wake(pod)), WAKE_DELAY
+
+    def _marks(self) -> _Needed:
+        for key in self._state.marked:
+            # The request that set the mark is normally followed by one that removes it.
+            yield _on(self._state.pods[key], Step.UNMARK), FIRST_PAUSE
+
+    def _guards(self) -> _Needed:
+        state = self._state
+        for claim in (state.claims[key] for key in state.guarded):
+            pods = state.live_pods(claim)
+            if not pods or any(pod.node_name for pod in pods):
+                yield _on(claim, Step.UNGUARD), 0.0
+            elif not any(pod.nominated_node for pod in pods):
+                yield _on(claim, Step.UNGUARD), PROOF_DELAY if all(map(_cannot_use, pods)) else GUARD_TIME
+
+    def _moves(self, now: float) -> _Needed:
+        state = self._state
+        for key, version in state.node_backoff.told.items():
+            pod = state.pods[key]
+            claims = self._claims(pod)
+            cleared = state.node_backoff.cleared.get(claims[0].meta.uid) if claims else None
+            if cleared is None or now >= cleared.until or not older(cleared.version, version):
+                continue
+            if pod.refusal is None or not self._may_move(pod, claims[0]):
+                continue
+            if pod.refusal.unallocated:
+                yield _on(pod, Step.CHECK, claims[0].meta.name, cleared.version), 0.0
+            else:
+                yield _on(pod, _way_to_wake(pod), claims[0].meta.name, cleared.version), PROOF_DELAY
+
+    def _may_move(self, pod: Pod, claim: Claim) -> bool:
+        """Whether a refusal for an unallocated claim proves that no bind to the old node can follow.
+
+        The caller knows that kube-scheduler cleared the claim itself. So its cache is not from the time
+        before the allocation. The refusal names no claim, so the pod must not have a second one.
+        """
+        state = self._state
+        return (
+            len(pod.claims) == 1
+            and state.extended.keys().isdisjoint(pod.requests)
+            and state.pods_of_claim[claim.key] == {pod.key}
+            and not (pod.nominated_node or pod.group)
+        )
+
+
+def needs_guard(pod: Pod, placed: Placed) -> bool:
+    """Whether kube-scheduler has to refuse the pod once without clearing the allocation.
+
+    After a clear, this refusal makes sure that the next ones differ from those in its cache.
+    """
+    return bool(placed.victims or pod.nominated_node or (pod.refusal is not None and pod.refusal.deallocated))
+
+
+def guarded(placed: Placed) -> Placed:
+    return replace(placed, writes=tuple(replace(write, guarded=True) for write in placed.writes))
+
+
+def _cannot_use(pod: Pod) -> bool:
+    """Whether kube-scheduler has refused the pod with its allocation, and only the guard stopped a clear."""
+    refusal = pod.refusal
+    if refusal is None or pod.group:
+        return False
+    return refusal.for_claims and not refusal.unallocated and not refusal.deallocated
+
+
+def _way_to_wake(pod: Pod) -> Step:
+    return Step.LABEL if pod.refusal is not None and pod.refusal.for_affinity else Step.NOMINATE
+
+
+def _on(subject: Pod | Claim, step: Step, claim: str = "", cleared: str = "") -> FollowUp:
+    meta = subject.meta
+    return FollowUp(step, meta.namespace, meta.name, meta.uid, meta.resource_version, claim, cleared)

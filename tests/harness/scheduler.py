@@ -1,0 +1,59 @@
+"""A second kube-scheduler behind a fault proxy. Its profile refuses nodes that the operator accepts."""
+
+import json
+import subprocess
+import threading
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from e2e import state
+from harness.faults import FaultProxy, Rule
+from harness.operator import eventually
+
+PICKY = "picky"
+#: The scheduler accepts only nodes with these labels.
+LIKED = {"liked": "yes"}
+#: Flags of an operator that serves both schedulers.
+SERVED = ("--scheduler-names", f"default-scheduler,{PICKY}")
+
+
+@dataclass
+class Scheduler:
+    proxy: FaultProxy
+    #: Clear one of these to delay a watch of the scheduler.
+    claims: threading.Event
+    pods: threading.Event
+
+
+@contextmanager
+def second_scheduler(site, folder):
+    with FaultProxy(site.cluster.kubeconfig) as proxy:
+        scheduler = Scheduler(proxy, threading.Event(), threading.Event())
+        watches = []
+        for path, flowing in (("/resourceclaims", scheduler.claims), (r"/pods\?", scheduler.pods)):
+            flowing.set()
+            watches.append(proxy.add(Rule(path=path, watch=True, flowing=flowing)))
+        kubeconfig = proxy.kubeconfig(site.caller(PICKY, role="cluster-admin"), folder / "picky.kubeconfig")
+        config = folder / "picky.json"
+        config.write_text(json.dumps(_configuration(kubeconfig)))
+        program = state.load(site.cluster.folder).commands["scheduler"][0]
+        with subprocess.Popen([program, f"--config={config}", "--secure-port=0"]) as process:
+            try:
+                eventually("the second scheduler", lambda: all(watch.hits for watch in watches))
+                yield scheduler
+            finally:
+                process.kill()
+
+
+def _configuration(kubeconfig):
+    terms = [{"matchExpressions": [{"key": key, "operator": "Exists"} for key in LIKED]}]
+    affinity = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
+    plugin = {"name": "NodeAffinity", "args": {"addedAffinity": affinity}}
+    return {
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "leaderElection": {"leaderElect": False},
+        # The proxy reads watches line by line.
+        "clientConnection": {"kubeconfig": str(kubeconfig), "contentType": "application/json"},
+        "profiles": [{"schedulerName": PICKY, "pluginConfig": [plugin]}],
+    }

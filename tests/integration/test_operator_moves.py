@@ -1,0 +1,71 @@
+"""A claim leaves a node that kube-scheduler refused, but never while a bind to that node is possible."""
+
+import threading
+import time
+
+import pytest
+from harness.faults import Rule
+from harness.operator import MERGE, eventually
+from harness.scheduler import LIKED, PICKY, SERVED
+
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
+
+# No test outlasts the cool-down or an exclusion.
+FLAGS = ("--fence-settle", "0", "--cool-down", "3600", "--exclusion", "3600", *SERVED)
+
+
+def refused_for(site, words):
+    eventually(words, lambda: words in (site.condition_of("pod", "PodScheduled") or {})["message"])
+
+
+def wrong_choice(site, scheduler):
+    """The operator chooses the only node with a device. The scheduler's clear waits for the event."""
+    wrong, right = site.node("n1"), site.node("n2", labels=LIKED)
+    clear = scheduler.proxy.add(Rule("PUT", "/resourceclaims/pod/status", held=threading.Event()))
+    site.run("pod", schedulerName=PICKY)
+    refused_for(site, "cannot allocate all claims")
+    site.publish(wrong)
+    eventually("the scheduler's clear", lambda: clear.hits)
+    site.publish(right)
+    eventually("the second pool", lambda: f"{right}/eth1" in site.table())
+    return wrong, right, clear.held
+
+
+def test_a_claim_moves_once_the_scheduler_has_seen_it_unallocated(site, scheduler):
+    wrong, right, clear = wrong_choice(site, scheduler)
+    scheduler.claims.clear()
+    clear.set()
+    refused_for(site, "not available on the node")
+    time.sleep(2)
+    assert site.allocation("pod") in (None, (wrong, "eth1"))
+
+    scheduler.claims.set()
+    site.until_bound("pod")
+    assert site.node_of("pod") == site.allocation("pod")[0] == right
+
+
+def test_a_pod_that_is_bound_from_a_delayed_claim_watch_gets_its_device(site, scheduler):
+    """The scheduler has cleared the claim, and binds the pod with the allocation that its cache still has."""
+    wrong, _, clear = wrong_choice(site, scheduler)
+    scheduler.claims.clear()
+    clear.set()
+    refused_for(site, "not available on the node")
+    time.sleep(2)
+    site.cluster.request(
+        "PATCH", f"/api/v1/nodes/{wrong}", {"metadata": {"labels": LIKED}}, content_type=MERGE
+    )
+    site.until_bound("pod")
+
+    assert site.node_of("pod") == eventually("a device", lambda: site.allocation("pod"))[0] == wrong
+
+
+def test_a_claim_moves_if_the_scheduler_skips_the_refusal_after_its_clear(site, scheduler, operator):
+    """With a delayed watch of pods, that refusal equals the one in the scheduler's cache."""
+    _, right, clear = wrong_choice(site, scheduler)
+    scheduler.pods.clear()
+    clear.set()
+    eventually("the wake", lambda: operator.said(f'"object": "{site.namespace}/pod"'))
+    scheduler.pods.set()
+    site.until_bound("pod")
+
+    assert site.node_of("pod") == site.allocation("pod")[0] == right

@@ -1,0 +1,164 @@
+"""When pods are woken, guards are removed, and cool-downs end early."""
+
+import pytest
+from harness import objects as o
+from harness.worlds import nics
+
+from sharing_affinity.api.marks import GUARD_ENTRY, WAKING_NODE
+from sharing_affinity.engine import Placed
+from sharing_affinity.engine.follow_ups import GUARD_TIME, MAX_WAKES
+from sharing_affinity.engine.types import Step
+
+NONE = "0/2 nodes are available: "
+FULL = f"{NONE}2 Insufficient cpu. preemption: {NONE}2 cannot allocate all claims."
+UNALLOCATED = f"{NONE}2 cannot allocate all claims."
+ELSEWHERE = f"{NONE}1 resourceclaim not available on the node."
+CLEARED = f"{ELSEWHERE} deallocation of ResourceClaim completed"
+
+
+def edit(w, kind, part="status", **fields):
+    raw = w.objects[(kind, "default", "pod")]
+    w.show({**raw, part: {**raw[part], **fields}})
+
+
+def refuse(w, *messages):
+    for message in messages:
+        edit(w, "Pod", conditions=[{"type": "PodScheduled", "status": "False", "message": message}])
+
+
+def steps(w, seconds=2):
+    found = []
+    for _ in range(int(seconds)):
+        found += w.engine.follow_ups(w.now)
+        w.now += 1
+    for check in found:
+        if check.step is Step.CHECK:
+            w.engine.checked(check)
+    return [follow_up.step for follow_up in found]
+
+
+def placed(*more, **options):
+    w = nics(*o.equipped("node-b", "nic-b"), *more, **options)
+    w.place("pod", "A")
+    return w
+
+
+def guarded():
+    w = placed()
+    consumers = w.objects[("ResourceClaim", "default", "pod")]["status"]["reservedFor"]
+    edit(w, "ResourceClaim", reservedFor=[*consumers, GUARD_ENTRY])
+    return w
+
+
+def clear(w):
+    edit(w, "ResourceClaim", allocation=None, reservedFor=[])
+
+
+def node(w):
+    decision = w.decide("pod")
+    return decision.node if isinstance(decision, Placed) else None
+
+
+@pytest.mark.parametrize(
+    ("message", "priority", "wakes"), [(FULL, -1, MAX_WAKES), (FULL, 0, 0), (UNALLOCATED, -1, 0)]
+)
+def test_a_pod_is_woken_only_if_it_sleeps_and_can_preempt(message, priority, wakes):
+    w = placed(o.pod("other", nodeName="node-a", priority=priority))
+    refuse(w, message)
+    assert steps(w.restarted(), 300) == steps(w, 300) == [Step.NOMINATE] * wakes
+
+
+def test_a_mark_is_no_nomination():
+    w = nics(o.claim("pod", "A"), o.pod("pod"), o.pod("second", ["pod"]))
+    before = w.engine.fingerprint()
+    edit(w, "Pod", nominatedNodeName=WAKING_NODE)
+    assert w.engine.fingerprint() == before
+    assert w.decide("second").node == "node-a"
+    assert steps(w) == [Step.UNMARK]
+
+
+def test_a_guard_stays_while_the_pod_is_nominated():
+    w = guarded()
+    edit(w, "Pod", nominatedNodeName="node-a")
+    refuse(w, FULL)
+    assert steps(w, 300) == []
+    edit(w, "Pod", nominatedNodeName="")
+    assert Step.UNGUARD not in steps(w, GUARD_TIME)
+    assert Step.UNGUARD in steps(w)
+
+
+@pytest.mark.parametrize(
+    "event",
+    [
+        lambda w: edit(w, "Pod", "spec", nodeName="node-a"),
+        lambda w: w.gone("Pod", "pod", "default"),
+        lambda w: refuse(w, ELSEWHERE),
+    ],
+)
+def test_a_guard_goes_when_it_has_no_use(event):
+    w = guarded()
+    event(w)
+    assert Step.UNGUARD in steps(w)
+
+
+def test_a_node_on_which_kube_scheduler_preempts_is_not_excluded():
+    w = placed()
+    clear(w)
+    edit(w, "Pod", nominatedNodeName="node-a")
+    assert w.decide("pod").writes[0].guarded
+    edit(w, "Pod", nominatedNodeName="")
+    assert node(w) == "node-a"
+
+
+def test_a_claim_moves_after_the_proof_and_the_check():
+    w = placed()
+    clear(w)
+    refuse(w, CLEARED, UNALLOCATED)
+    w.turns()
+    assert node(w) is None
+    assert steps(w, 1) == [Step.CHECK]
+    assert node(w) == "node-b"
+    assert w.turns() == {"pod"}
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [((), [CLEARED]), ((), [UNALLOCATED]), ((), [CLEARED, FULL]), ([CLEARED], [UNALLOCATED])],
+    ids=["stale cache", "cleared by another", "other reason", "earlier clear"],
+)
+def test_other_refusals_prove_nothing(before, after):
+    w = placed()
+    refuse(w, *before)
+    clear(w)
+    refuse(w, *after)
+    assert Step.CHECK not in steps(w)
+    assert node(w) != "node-b"
+
+
+@pytest.mark.parametrize(
+    "doubt",
+    [
+        lambda w: w.show(o.pod("second", ["pod"])),
+        lambda w: w.show(o.claim("more", "A"), o.pod("pod", ["pod", "more"])),
+        lambda w: edit(w, "Pod", nominatedNodeName="node-a"),
+    ],
+    ids=["second pod", "second claim", "nomination"],
+)
+def test_a_claim_stays_in_doubt(doubt):
+    w = placed()
+    clear(w)
+    doubt(w)
+    refuse(w, CLEARED, UNALLOCATED)
+    assert steps(w) == []
+
+
+def test_a_late_check_does_not_end_a_later_cool_down():
+    w = placed(exclusion=0.0)
+    clear(w)
+    refuse(w, CLEARED, UNALLOCATED)
+    [check] = w.engine.follow_ups(w.now)
+    w.write(w.assume_for("pod"))
+    clear(w)
+    w.engine.checked(check)
+    w.show(o.node(taints=[{"key": "closed", "effect": "NoSchedule"}]))
+    assert node(w) is None
