@@ -111,7 +111,9 @@ class Replica:
                 timing=settings.lease,
                 changed=lambda: _ignore(loop.call_soon_threadsafe(self._lead_changed)),
                 restored=lambda error: _ignore(loop.call_soon_threadsafe(self._fail, error)),
-                annotations=lambda: leader_report.encode(identity, settings.engine, self._obstacles()),
+                annotations=lambda: leader_report.encode(
+                    identity, settings.engine, self._obstacles(), self._forbidden()
+                ),
                 random=random,
             )
         else:
@@ -176,6 +178,9 @@ class Replica:
     def _obstacles(self) -> list[str]:
         """What keeps the holder of the Lease from allocating. The elector's thread calls this."""
         return self.controller.obstacles() if self.elector.leading else ["it is just taking over"]
+
+    def _forbidden(self) -> list[str]:
+        return [f"{verb} {feed.kind.resource}" for feed in self.feeds if (verb := feed.status.forbidden)]
 
     def feed(self, kind: Kind) -> Reflector:
         """The watch of a kind, in whatever version."""
@@ -340,7 +345,7 @@ class Replica:
         try:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(60.0):
-                    while not all(feed.synced for feed in self.feeds):  # noqa: ASYNC110 - ten, once
+                    while not all(feed.synced for feed in self.feeds):  # noqa: ASYNC110 - few, once
                         await asyncio.sleep(0.1)
         finally:
             gc.freeze()

@@ -37,6 +37,10 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
         yield Finding("leader", WRONG, str(outage), outage.advice)
     else:
         yield Finding("leader", OK, f"{leader.identity} leads and allocates")
+    if leader.leads and leader.missing_permissions:
+        missing = ", ".join(leader.missing_permissions)
+        found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
+        yield Finding("role", WRONG, found, "apply the ClusterRole of the operator's version")
     if leader.leads and leader.version == __version__:
         yield Finding("version", OK, f"operator and command line have version {__version__}")
     elif leader.leads:

@@ -10,8 +10,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from typing import Any, Final
 
-from sharing_affinity.api import quantity
-from sharing_affinity.api.core_objects import parse_node
+from sharing_affinity.api import parse_node, quantity
 from sharing_affinity.checks.preflight.workloads import Workload
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.nodes import static_reason

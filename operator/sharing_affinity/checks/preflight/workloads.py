@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from sharing_affinity.api import BadObject, Pod, quantity
-from sharing_affinity.api.core_objects import parse_pod
+from sharing_affinity.api import BadObject, Pod, parse_pod, quantity
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.command_errors import CommandError
 from sharing_affinity.manifests import documents
