@@ -28,6 +28,8 @@ def cluster_with_operator(*flags):
     options = local.Options(
         name=f"pytest-like-{os.getpid()}",
         nodes=0,
+        feature_gates="GenericWorkload=true",
+        runtime_config="scheduling.k8s.io/v1beta1=true",
         controllers=(*FEW_CONTROLLERS, *(f"{name}-controller" for name in _CONTROLLERS)),
     )
     cluster = local.up(options)

@@ -448,7 +448,6 @@ def test_anti_affinity_of_running_pods_counts_too() -> None:
         ({"schedulingGates": [{"name": "g"}]}, ""),
         ({"schedulerName": "other"}, ""),
         ({"nodeName": "node-a"}, "spec.nodeName is set"),
-        ({"schedulingGroup": {"podGroupName": "gang"}}, "pod group gang"),
         ({"resourceClaims": [{"name": "c", "resourceClaimName": "pod", "future": {"x": 1}}]}, "future"),
     ],
 )
