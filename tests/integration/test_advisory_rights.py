@@ -35,7 +35,7 @@ def test_the_operator_allocates_and_follows_its_rights(own_control_plane, back_a
         site.run(name, volumes=v.mounts(name))
 
     def refused(name):
-        return "didn't find available persistent volumes" in str(site.condition_of(name))
+        return "no available PersistentVolume" in str(site.condition_of(name))
 
     def missing():
         return doctor(cluster.kubeconfig)["wrong"].get("role", "")

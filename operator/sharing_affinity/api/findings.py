@@ -251,6 +251,11 @@ class Cause(Enum):
         "see its Events with `kubectl describe pvc {claim}`",
         Actor.OWNER,
     )
+    NO_VOLUME_LEFT = (
+        "no available PersistentVolume is large enough for PersistentVolumeClaim {claim}",
+        "add one of StorageClass {storage_class}",
+        Actor.ADMINISTRATOR,
+    )
     # A device, or all devices of a node.
     NO_KEYS = (
         "claim has no value for sharing affinity key {keys}",

@@ -96,8 +96,11 @@ class PodVolumes:
         name, unseen = claim.shape.storage_class, self._inventory.unseen
         storage_class = self._inventory.classes.get(name)
         if storage_class and storage_class.waits_for_consumer:
-            if "PersistentVolume" not in unseen:
-                self._unbound.append(claim)
+            if "PersistentVolume" in unseen:
+                return None
+            if not storage_class.provisioner and self._inventory.supply.is_used_up(claim):
+                return Cause.NO_VOLUME_LEFT(claim=claim.meta.name, storage_class=name)
+            self._unbound.append(claim)
             return None
         # A claim without a phase is from a manifest. Its volume will come without the scheduler's help.
         to_come = not claim.phase and (storage_class is not None or not name)

@@ -7,6 +7,7 @@ are brought up to date before a decision.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from itertools import islice
 
@@ -25,6 +26,8 @@ class Supply:
         self.free = ReachIndex(_order)
         self.promised: dict[Key, Volume] = {}
         self._promised_to: dict[str, Key] = {}
+        self._sizes: dict[str, Counter[int]] = {}
+        """By StorageClass, the sizes of the free and promised volumes."""
         self._reserved: dict[Key, list[Volume]] = {}
         self._open: set[Key] = set()
         """Claims of placed pods for which no volume was searched yet."""
@@ -37,8 +40,12 @@ class Supply:
             self._reserved.setdefault(volume.claim, []).append(volume)
             self.reconsider(volume.claim)
         elif volume.available:
-            self.free.add(volume.shape.storage_class, volume.node_affinity, volume)
-            self._open.update(self._unmet.pop(volume.shape.storage_class, ()))
+            self._sizes.setdefault(volume.shape.storage_class, Counter())[volume.shape.size] += 1
+            self._offer(volume)
+
+    def _offer(self, volume: Volume) -> None:
+        self.free.add(volume.shape.storage_class, volume.node_affinity, volume)
+        self._open.update(self._unmet.pop(volume.shape.storage_class, ()))
 
     def remove(self, volume: Volume) -> None:
         if volume.claim is not None:
@@ -46,17 +53,27 @@ class Supply:
             if not self._reserved[volume.claim]:
                 del self._reserved[volume.claim]
             self.reconsider(volume.claim)
-        elif claim := self._promised_to.pop(volume.meta.name, None):
-            del self.promised[claim]
-            self._open.add(claim)
         elif volume.available:
-            self.free.remove(volume.shape.storage_class, volume.node_affinity, volume)
+            sizes = self._sizes[volume.shape.storage_class]
+            sizes[volume.shape.size] -= 1
+            if not sizes[volume.shape.size]:
+                del sizes[volume.shape.size]
+            if claim := self._promised_to.pop(volume.meta.name, None):
+                del self.promised[claim]
+                self._open.add(claim)
+            else:
+                self.free.remove(volume.shape.storage_class, volume.node_affinity, volume)
+
+    def is_used_up(self, claim: VolumeClaim) -> bool:
+        """Whether no volume is left that is large enough. This saves a look at every node."""
+        sizes = self._sizes.get(claim.shape.storage_class, ())
+        return all(size < claim.shape.size for size in sizes) and not self.reserved(claim)
 
     def reconsider(self, claim: Key) -> None:
         """Take the promise back, because the claim or its pods have changed."""
         if volume := self.promised.pop(claim, None):
             del self._promised_to[volume.meta.name]
-            self.add(volume)
+            self._offer(volume)
         for storage_class in [name for name, claims in self._unmet.items() if claim in claims]:
             self._unmet[storage_class].remove(claim)
             if not self._unmet[storage_class]:
@@ -77,7 +94,7 @@ class Supply:
             if node is None:
                 self._open.add(claim.key)
             elif volume := Search(self, claim).smallest(node):
-                self.remove(volume)
+                self.free.remove(volume.shape.storage_class, volume.node_affinity, volume)
                 self.promised[claim.key], self._promised_to[volume.meta.name] = volume, claim.key
             else:
                 self._unmet.setdefault(claim.shape.storage_class, set()).add(claim.key)

@@ -54,6 +54,7 @@ def delete(w, raw):
     [
         (v.claim("other"), Cause.MISSING_PVC),
         (v.claim("data", "gone"), Cause.LOST_PVC),
+        (v.claim("data", size=2), Cause.NO_VOLUME_LEFT),
         (v.claim("data", "pv", metadata={"deletionTimestamp": o.EPOCH}), Cause.DELETED_PVC),
         (v.claim("data", volumeName="pv"), Cause.UNBOUND_PVC),
         (v.claim("data", storage_class=""), Cause.UNBOUND_PVC),
@@ -110,7 +111,7 @@ def test_a_placed_pod_that_lost_its_volume_takes_the_next_one():
     place(w, "first", "a1", "first")
     assert nodes_for(w, "second") == set()
     delete(w, v.volume("x"))
-    assert nodes_for(w, "second") == set()
+    assert w.decide("probe").finding.cause is Cause.NO_VOLUME_LEFT
     w.show(v.volume("y"))
     assert nodes_for(w, "second") == set()
     w.show(v.volume("z"))
