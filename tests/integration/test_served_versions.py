@@ -1,0 +1,31 @@
+"""PodGroups are read in the version that the API server has."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from e2e import local
+from e2e.options import Options
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.kinds import POD_GROUPS
+from sharing_affinity.runtime.kube.login import Login
+
+pytestmark = [pytest.mark.integration, pytest.mark.long]
+
+
+@pytest.mark.parametrize(("kubernetes", "version"), [("1.36", "v1alpha2"), ("1.37", "v1beta1")])
+async def test_pod_groups(kubernetes, version):
+    api = f"scheduling.k8s.io/{version}"
+    switches = {"feature_gates": "GenericWorkload=true", "runtime_config": f"{api}=true"}
+    cluster = local.up(Options(f"pytest-pg-{os.getpid()}", kubernetes, nodes=0, **switches))
+    try:
+        spec = {"schedulingPolicy": {"gang": {"minCount": 2}}}
+        cluster.apply({"apiVersion": api, "kind": "PodGroup", "metadata": {"name": "gang"}, "spec": spec})
+        async with Client(Login(str(cluster.kubeconfig), None)) as client:
+            (group,) = await snapshot.read(client, [POD_GROUPS])
+    finally:
+        cluster.down()
+    assert (group["apiVersion"], group["metadata"]["name"]) == (api, "gang")
