@@ -7,22 +7,22 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Any
 
 from sharing_affinity.allocator import Selectors
-from sharing_affinity.api import BadObject, Claim, DeviceClass, Record, parse_allocation
+from sharing_affinity.api import BadObject, Claim, DeviceClass, Record
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.follow_ups import FollowUps, guarded, needs_guard
+from sharing_affinity.engine.gangs import Gangs, depends_on_gang
 from sharing_affinity.engine.hints import evaluated
-from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.reports import lock_table, mixed_keys
-from sharing_affinity.engine.state.assumptions import Assumption
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import (
     Changes,
@@ -71,6 +71,7 @@ class Engine:
         self.options = options or Options()
         self._state = ClusterState(self.options, extractions, selectors)
         self._decider = Placer(self._state)
+        self._gangs = Gangs(self._state, self._decider)
         self._follow_ups = FollowUps(self._state)
         self._pools: set[PoolId] = set()
         self._slices: set[str] = set()
@@ -141,7 +142,10 @@ class Engine:
         """
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:
-            decided.append(self._take_turn(turn, now, new_uuid))
+            if self._state.groups.needed(self._state.pods[turn.pod]):
+                decided += self._take_gang_turn(turn, now, new_uuid)
+            else:
+                decided.append(self._take_turn(turn, now, new_uuid))
         return tuple(decided)
 
     def _take_turn(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> Decided:
@@ -151,7 +155,37 @@ class Engine:
         if standing is not None and standing.answer is not None:
             # An equal pod was refused, and no event since then could help.
             return self._decided(turn, standing.answer, pending.park(pod, standing, now))
-        decision = self.decide(pod, now, new_uuid)
+        return self._end_turn(turn, self.decide(pod, now, new_uuid), like, now)
+
+    def _take_gang_turn(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
+        state, pod = self._state, self._state.pods[turn.pod]
+        alone = self._decider.decide(turn.pod, now, new_uuid)
+        if not depends_on_gang(alone):
+            return [self._end_turn(turn, alone, turn.pod, now)]
+        members = state.groups.members(pod)
+        # Waiting for members does not lengthen the back-off of the complete gang.
+        complete = len(members.ready) >= state.groups.needed(pod)
+        like = (pod.meta.namespace, pod.group, complete)
+        if complete and (answer := state.pending.join(turn.pod, like)) is not None:
+            return [self._decided(turn, answer, [turn.pod])]
+        plan = self._gangs.plan(pod, now, new_uuid)
+        if plan.refusal is None:
+            members.refused = False
+            # The pod is not in the plan if its claim was allocated for another member.
+            state.pending.put(pod)
+            return [
+                self._end_turn(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items()
+            ]
+        lasts = plan.refusal.reason not in (Reason.EXTRACTION_PENDING, Reason.WAITING)
+        members.refused = complete and lasts
+        parking = Parking(like, plan.refusal.hints, plan.refusal, plan.refusal.retry_at, patient=lasts)
+        told = [
+            key for member in (turn.pod, *plan.members) for key in state.pending.park(member, parking, now)
+        ]
+        return [self._decided(turn, plan.refusal, told)]
+
+    def _end_turn(self, turn: Turn, decision: Decision, like: Hashable, now: float) -> Decided:
+        pending, pod = self._state.pending, turn.pod
         lasting = self._state.lasting_hints(pod)
         if isinstance(decision, Placed):
             # The pod is tried again if a claim does not get its allocation, or loses it.
@@ -187,7 +221,7 @@ class Engine:
                 decided = self.work(now, new_uuid, _once())
             if not decided:
                 return
-            yield decided[0]
+            yield from decided
 
     def waiting(self) -> Counter[Reason]:
         """The number of pending pods by reason."""
@@ -224,14 +258,20 @@ class Engine:
 
         ``new_uuid`` creates share IDs. ``now`` becomes the allocationTimestamp, in whole seconds.
         """
-        decision = self._decider.decide(pod, now, new_uuid)
+        return self._decide(pod, now, new_uuid, DETAIL)
+
+    def _decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int) -> Decision:
+        decision = self._decider.decide(pod, now, new_uuid, detail)
+        if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
+            plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)
+            return plan.refusal or plan.members.get(pod, decision)
         if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
             return guarded(decision)
         return decision
 
     def explain(self, pod: PodKey, now: float) -> Decision:
         """As :meth:`decide`, but the diagnosis covers every node in detail."""
-        return self._decider.decide(pod, now, lambda: "", detail=1 << 30)
+        return self._decide(pod, now, lambda: "", detail=1 << 30)
 
     def claim_keys(self, pod: PodKey) -> tuple[RequestKeys, ...]:
         """The affinity keys of a pending pod's claims. Call after :meth:`explain`."""
@@ -240,15 +280,7 @@ class Engine:
 
     def assume(self, placement: Placed) -> Changes:
         """Count the claims of a placement as allocated, until the watch shows them or they are forgotten."""
-        for write in placement.writes:
-            assumption = Assumption(
-                key=(write.namespace, write.name),
-                pod=placement.pod,
-                node=placement.node,
-                allocation=parse_allocation(write.allocation, write.name),
-                record=write.record,
-            )
-            self._state.assume(write.uid, assumption)
+        self._state.assume_placed(placement)
         # Often an equal pod follows. Its decision then finds the index up to date.
         claims = [self._state.claims.get((write.namespace, write.name)) for write in placement.writes]
         self._state.device_index.follow(self._decider.reader.signatures(c for c in claims if c is not None))

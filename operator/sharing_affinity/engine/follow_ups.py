@@ -26,6 +26,7 @@ from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.marks import GUARD
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.state.versions import older
 from sharing_affinity.engine.types import FollowUp, Placed, Step
 
@@ -110,11 +111,16 @@ class FollowUps:
 
     def _guards(self) -> _Needed:
         state = self._state
+        if not state.guarded:
+            return
+        # The writes for a large gang take longer than a guard lasts.
+        assumed = (state.pods.get(assumption.pod) for assumption in state.assumed.values())
+        writing = {group_key(pod) for pod in assumed if pod is not None and pod.group}
         for claim in (state.claims[key] for key in state.guarded):
             pods = state.live_pods(claim)
-            if not pods or any(pod.node_name for pod in pods):
+            if not pods or any(pod.node_name or state.groups.is_stuck(pod) for pod in pods):
                 yield _on(claim, Step.UNGUARD), 0.0
-            elif not any(pod.nominated_node for pod in pods):
+            elif not any(pod.nominated_node or group_key(pod) in writing for pod in pods):
                 yield _on(claim, Step.UNGUARD), PROOF_DELAY if all(map(_cannot_use, pods)) else GUARD_TIME
 
     def _moves(self, now: float) -> _Needed:

@@ -12,6 +12,7 @@ again because an unrelated pod has ended.
 | locked to the same values, but without enough capacity | `shrunk`: a device lost one of several holders |
 | insufficient resources on a node | `room_on` that node |
 | inter-pod affinity or topology spread | `neighbours`: the pods of a namespace changed |
+| its gang cannot start | `pod_group`, `members`, and the hints of all members |
 | volumes | `VOLUMES` |
 | other claims for ordinary devices | `ORDINARY_POOLS` |
 | left to kube-scheduler, because ordinary devices are free | `ORDINARY_TAKEN` |
@@ -52,6 +53,16 @@ def claim(namespace: str, name: str) -> Hint:
 
 def device_class(name: str) -> Hint:
     return ("device class", name)
+
+
+def pod_group(namespace: str, name: str) -> Hint:
+    """The PodGroup was created, changed or deleted."""
+    return ("pod group", namespace, name)
+
+
+def members(namespace: str, group: str) -> Hint:
+    """More or fewer pods of the group can be scheduled."""
+    return ("members", namespace, group)
 
 
 def unlocked(driver: str) -> Hint:

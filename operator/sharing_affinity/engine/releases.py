@@ -7,10 +7,11 @@ Reasons to free an allocation (`_reason`):
 
 1. No live pod references the claim, and none has reserved it.
 2. Its node or device was deleted, or is tainted NoExecute.
-3. The other claims of the pod cannot be allocated on that node.
+3. The other claims of the pod cannot be allocated on that node, or its gang lacks members or room.
 4. Another pod needs the device or the node: the grace time is over, kube-scheduler could not place the pod
    of the allocation (`_was_refused`), and without the allocation the other pod could be placed. One
-   allocation is freed for each waiting pod. Nothing is freed while kube-scheduler is down.
+   allocation is freed for each waiting pod. Nothing is freed while kube-scheduler is down. The allocations of
+   a gang count as one, because another gang may need all of them.
 
 kube-scheduler may be binding the pod at the same moment. It writes nothing to a claim that its pod has
 reserved already, so there would be no conflict. Therefore an allocation is freed in steps:
@@ -26,12 +27,14 @@ Each step depends only on the claim, so a new leader continues where the previou
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import ExitStack
 from hashlib import blake2b
 from typing import Final
 
 from sharing_affinity.api import Allocation, Claim, Pod
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import Decision, Placed, PodKey, Reason, Release, Unplaced
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import is_repelled
@@ -88,6 +91,8 @@ def _reason(
     reason = _lost(state, claim, allocation, pods)
     if reason:
         return reason
+    if all(map(state.groups.is_stuck, pods)):
+        return "the pod's gang cannot start"
     ready = [p for p in pods if not p.gates]
     if ready and not any(_can_follow(state, pod) for pod in ready):
         return "the pod's other claims cannot be allocated on that node"
@@ -155,17 +160,30 @@ class _Others:
         self._state, self._decide, self._now = state, decide, now
         self._left = QUESTIONS
         self._helped: set[PodKey] = set()
+        self._gangs: dict[GroupKey, bool] = {}
 
     def could_have(self, claim: Claim) -> bool:
         """Whether a refused pod could have devices of this claim, or room on its node.
 
         Each pod counts for one claim."""
+        state = self._state
+        pod = next((p for p in state.waiting_pods(claim) if (g := state.groups.of(p)) and g.min_count), None)
+        if pod is None:
+            return self._could_have([claim], state.pods_of_claim.get(claim.key, set()))
+        if group_key(pod) not in self._gangs:
+            members = state.groups.members(pod).ready
+            keys = {(key[0], entry.claim) for key in members for entry in state.pods[key].claims}
+            idle = [state.claims[key] for key in sorted(keys) if key in state.idle]
+            self._gangs[group_key(pod)] = self._could_have(idle, members)
+        return self._gangs[group_key(pod)]
+
+    def _could_have(self, claims: list[Claim], own: set[PodKey]) -> bool:
         if not self._left:
             return False
-        own = self._state.pods_of_claim.get(claim.key, set())
-        devices = set(self._state.ledger.devices_of(claim.meta.uid))
-        node = claim.allocation.node if claim.allocation is not None else None
-        with self._state.without(claim) as hints:
+        devices = {device for claim in claims for device in self._state.ledger.devices_of(claim.meta.uid)}
+        nodes = {claim.allocation.node for claim in claims if claim.allocation is not None}
+        with ExitStack() as freed:
+            hints = [hint for claim in claims for hint in freed.enter_context(self._state.without(claim))]
             groups = self._state.pending.waiting_for(hints)
             for pods in sorted(groups, key=lambda pods: _lot(next(iter(pods)), self._now)):
                 pod = next((key for key in pods if key not in self._helped and key not in own), None)
@@ -175,15 +193,19 @@ class _Others:
                     return False
                 self._left -= 1
                 decision = self._decide(pod)
-                if _uses(decision, node, devices):
+                # In a gang, another member may be the one that gets the device.
+                starts_gang = isinstance(decision, Placed) and self._state.groups.needed(
+                    self._state.pods[pod]
+                )
+                if starts_gang or _uses(decision, nodes, devices):
                     self._helped.add(pod)
                     return True
         return False
 
 
-def _uses(decision: Decision, node: str | None, devices: set[DeviceId]) -> bool:
-    """Whether the pod was placed on the node, or on one of the devices."""
+def _uses(decision: Decision, nodes: set[str | None], devices: set[DeviceId]) -> bool:
+    """Whether the pod was placed on one of the nodes or devices."""
     if not isinstance(decision, Placed):
         return False
     chosen = ((r.driver, r.pool, r.device) for write in decision.writes for r in write.record.results)
-    return decision.node == node or not devices.isdisjoint(chosen)
+    return decision.node in nodes or not devices.isdisjoint(chosen)

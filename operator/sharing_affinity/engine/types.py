@@ -140,7 +140,7 @@ class ClaimWrite:
     reserved_for: Mapping[str, str]
     finalizers: tuple[str, ...] = ()
     guarded: bool = False
-    """Add the guard to ``status.reservedFor``: the pod has to wait for its victims or its gang."""
+    """Add the guard to ``status.reservedFor`` as well (:mod:`follow_ups`)."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -116,9 +116,11 @@ class ClaimReader:
         pod_claims = PodClaims(pod, allocated=tuple(c for c in claims if state.allocation_of(c) is not None))
         problem = self._sort_claims(pod_claims, open_claims)
         if problem is not None or pod_claims.ours:
-            unserved = self._unserved(pod)
+            unserved = self._unserved(pod_claims)
             if unserved is not None:
                 return NotServed(Reason.UNSUPPORTED, unserved)
+            if pod.group and self._lacks_group(pod):
+                return Unplaced(Reason.NO_NODE, Cause.MISSING_GROUP(group=pod.group))
             unmatched = problem is None and self._unmatched(pod_claims.others)
             if unmatched:
                 # The pod cannot run, whatever the operator allocates.
@@ -188,12 +190,22 @@ class ClaimReader:
                 return Cause.EXTENDED_RESOURCE(resource=name, device_class=device_class.meta.name)
         return None
 
-    def _unserved(self, pod: Pod) -> Finding | None:
+    def _lacks_group(self, pod: Pod) -> bool:
+        """Whether the pod waits for its PodGroup. If PodGroups cannot be read, members are single pods."""
+        state = self._state
+        return not pod.node_name and state.groups.of(pod) is None and "PodGroup" not in state.storage.unseen
+
+    def _unserved(self, pod_claims: PodClaims) -> Finding | None:
         """Why the operator does not allocate claims for this pod."""
+        pod = pod_claims.pod
         if pod.node_name and not pod.scheduled:
             return Cause.NODE_NAME()
-        if pod.group:
-            return Cause.POD_GROUP(group=pod.group)
+        if (group := self._state.groups.of(pod)) is not None:
+            ours = {claim.meta.name for claim in pod_claims.ours}
+            if any(entry.claim in ours and group.owns(entry) for entry in pod.claims):
+                return Cause.POD_GROUP(group=pod.group)
+            if group.unsupported:
+                return Cause.UNSUPPORTED_POD(field=f"{group.unsupported} of PodGroup {pod.group}")
         return Cause.UNSUPPORTED_POD(field=pod.unsupported[0]) if pod.unsupported else None
 
     def _sort_claims(self, pod_claims: PodClaims, claims: Sequence[Claim]) -> Unplaced | None:

@@ -223,16 +223,25 @@ class PendingPods:
         group = self._groups.get(parking.likeness)
         if group is None:
             group = self._groups[parking.likeness] = _Group(parking)
-        before = self._group_of.get(key)
-        if before is not group:
-            self._leave_group(key)
-            group.members[key] = self._places[key]
-            heapq.heappush(group.order, self._places[key])
-            self._group_of[key] = group
+        if self._group_of.get(key) is not group:
+            self._enter_group(key, group)
         if group.stage is _Stage.PARKED and group.parking is parking and group.refused_at > float("-inf"):
             return (key,)
         self._answer(group, parking, now)
         return tuple(group.members) if group.has_news(now) else (key,)
+
+    def join(self, key: PodKey, likeness: Hashable) -> Unplaced | NotServed | None:
+        """End a pod's turn by adding it to a refused gang, which is tried again after its back-off.
+
+        Returns the gang's last answer. None: there is no such gang, or this is its turn.
+        """
+        group = self._groups.get(likeness)
+        if group is None or group is self._group_of.get(key):
+            return None
+        self._enter_group(key, group)
+        if group.stage is _Stage.PARKED and group.parking.patient:
+            self._wake(group, unhinted=False)
+        return group.parking.answer
 
     def placed(self, key: PodKey) -> None:
         """The pod has its devices, so its back-off starts again."""
@@ -330,6 +339,12 @@ class PendingPods:
             group.stage = _Stage.READY
             self._serial += 1
             heapq.heappush(self._ready, (first, self._serial, group))
+
+    def _enter_group(self, key: PodKey, group: _Group) -> None:
+        self._leave_group(key)
+        group.members[key] = self._places[key]
+        heapq.heappush(group.order, self._places[key])
+        self._group_of[key] = group
 
     def _leave_group(self, key: PodKey) -> None:
         group = self._group_of.pop(key, None)

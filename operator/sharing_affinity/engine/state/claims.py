@@ -14,6 +14,7 @@ from itertools import islice
 from sharing_affinity.api import (
     Allocation,
     Claim,
+    parse_allocation,
 )
 from sharing_affinity.api.marks import GUARD
 from sharing_affinity.api.reasons import NoticeReason
@@ -25,7 +26,7 @@ from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.pools import PoolTracker
 from sharing_affinity.engine.state.versions import older
-from sharing_affinity.engine.types import Changes, Notice
+from sharing_affinity.engine.types import Changes, Notice, Placed
 from sharing_affinity.locks import DeviceId
 
 
@@ -192,6 +193,17 @@ class ClaimTracker:
             self._hold(claim)
             for pod in pods:
                 self._pods.pin(pod)
+
+    def assume_placed(self, placement: Placed) -> None:
+        for write in placement.writes:
+            assumption = Assumption(
+                key=(write.namespace, write.name),
+                pod=placement.pod,
+                node=placement.node,
+                allocation=parse_allocation(write.allocation, write.name),
+                record=write.record,
+            )
+            self.assume(write.uid, assumption)
 
     def assume(self, uid: str, assumption: Assumption) -> None:
         claim = self._claims.get(assumption.key)

@@ -29,6 +29,7 @@ from sharing_affinity.api import (
     parse_taint_rule,
 )
 from sharing_affinity.api.claims import parse_held_claim
+from sharing_affinity.api.pod_groups import parse_pod_group
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
@@ -86,6 +87,7 @@ class ClusterState:
         self.pods_of_claim = self._pods.pods_of_claim
         self.idle = self._pods.idle
         self.tried = self._pods.tried
+        self.groups = self._pods.groups
         self.asleep = self._pods.asleep
         self.marked = self._pods.marked
         self.bare = self._pods.bare
@@ -108,6 +110,7 @@ class ClusterState:
         self.notices = self._claims.notices
         self.guarded = self._claims.guarded
         self.assume = self._claims.assume
+        self.assume_placed = self._claims.assume_placed
         self.confirm = self._claims.confirm
         self.doubt = self._claims.doubt
         self.release_assumption = self._claims.release_assumption
@@ -133,6 +136,7 @@ class ClusterState:
             ),
             "ResourceClaim": Route(parse_claim, self._claims.apply, self._claims.remove),
             "Pod": Route(parse_pod, self._pods.apply, self._pods.remove),
+            "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
             **self.storage.routes,
             **self.surroundings.routes,
         }

@@ -18,6 +18,7 @@ from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.queue.node_backoff import NodeBackoff
 from sharing_affinity.engine.queue.pending_pods import PendingPods
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
+from sharing_affinity.engine.state.pod_groups import PodGroups, group_key
 from sharing_affinity.engine.types import Changes, Options, PodKey
 from sharing_affinity.nodes import Usage, static_reason
 
@@ -36,6 +37,7 @@ class PodTracker:
         self.pods: dict[PodKey, Pod] = {}
         self.usage = Usage()
         self.pending = PendingPods()
+        self.groups = PodGroups()
         self.node_backoff = NodeBackoff(options)
         self.pods_of_claim: dict[ClaimKey, set[PodKey]] = {}
         self._with_node: dict[ClaimKey, set[PodKey]] = {}
@@ -78,6 +80,8 @@ class PodTracker:
             self.scheduler_seen = now
             if pod.refusal:
                 self._note_refusal(pod)
+        if pod.group:
+            given |= self._note_member(pod)
         if freed := self.pin(pod):
             given |= _left(pod, freed)
         if pod.node_name and (before is None or not before.node_name or before.labels != pod.labels):
@@ -106,6 +110,8 @@ class PodTracker:
         self.asleep.pop(pod.key, None)
         self.marked.pop(pod.key, None)
         given = self._follow_tie(pod, _tie(pod), now, gone=True)
+        if pod.group:
+            given |= self.groups.forget(pod)
         freed = self.usage.drop(pod.key)
         return Changes(given | (_left(pod, freed) if freed else frozenset()))
 
@@ -125,6 +131,16 @@ class PodTracker:
             if ended:
                 self.node_backoff.pod_ended(claim.meta.uid, pod.meta.uid)
         return frozenset(hints.claim(*key) for key in keys) if ended or before.node else frozenset()
+
+    def _note_member(self, pod: Pod) -> Hints:
+        named = [self._claims.get((pod.meta.namespace, c.claim)) for c in pod.claims if not c.not_needed]
+        claims = [claim for claim in named if claim is not None]
+        bound = bool(pod.node_name)
+        return self.groups.note(
+            pod,
+            ready=not _tie(pod).ended and (bound or (not pod.gates and len(claims) == len(named))),
+            placed=bound or all(self._assumptions.allocation_of(claim) is not None for claim in claims),
+        )
 
     def _note_refusal(self, pod: Pod) -> None:
         claims = [self._claims.get(key) for key in self._claim_keys(pod)]
@@ -186,6 +202,8 @@ class PodTracker:
         if pod is None:
             return frozenset()
         found: set[Hint] = {hints.POOLS} if pod.requests.keys() & self.extended.keys() else set()
+        if pod.group:
+            found.add(hints.pod_group(*group_key(pod)))
         for name in {entry.claim for entry in pod.claims if entry.claim}:
             found.add(hints.claim(key[0], name))
             claim = self._claims.get((key[0], name))
@@ -238,10 +256,12 @@ class PodTracker:
         if any(uid not in waiting for uid in before.reserved_for):
             return
         briefly = before.allocation is not None and before.allocation.binding_conditions
-        for uid in before.reserved_for or waiting:
-            self.tried.pop(waiting[uid].key, None)
-            self.node_backoff.exclude(waiting[uid], name, now, briefly=briefly)
-            self.node_backoff.allow(waiting[uid], waiting[uid].nominated_node, now)
+        for pod in (waiting[uid] for uid in before.reserved_for or waiting):
+            self.tried.pop(pod.key, None)
+            # If only the gang cannot start, nothing speaks against the node.
+            misfit = pod.refusal is not None and pod.refusal.no_node and not pod.refusal.unallocated
+            if pod.nominated_node != name and (misfit or not self.groups.is_stuck(pod)):
+                self.node_backoff.exclude(pod, name, now, briefly=briefly)
 
     def live_pods(self, claim: Claim) -> list[Pod]:
         """The pods that reference a claim and have not ended."""
@@ -263,7 +283,7 @@ class PodTracker:
         leave."""
         pods = [self.pods[key] for key in self.pods_of_claim.get(claim, ())]
         left = [_left(pod, node) for pod in pods if (node := self.pin(pod))]
-        return frozenset().union(*left)
+        return frozenset().union(*left, *(self._note_member(pod) for pod in pods if pod.group))
 
     def pin(self, pod: Pod) -> str:
         """Count a pod on its node, or on the only node that it can get. Returns the node that has more room
@@ -284,6 +304,9 @@ class PodTracker:
         for claim in (self._claims[key] for key in self._claim_keys(pod) if key in self._claims):
             assumption = self._assumptions.assumed.get(claim.meta.uid)
             if pod.meta.uid in claim.reserved_for or (assumption is not None and assumption.pod == pod.key):
+                return True
+            # Members have no reservation before their bind: each attempt of kube-scheduler removes it.
+            if pod.group and claim.allocation and claim.record and set(claim.reserved_for) <= {marks.GUARD}:
                 return True
         return False
 

@@ -1,0 +1,120 @@
+"""Plans a gang: at least minCount members get devices in one step, or none does.
+
+Members are placed one after the other, oldest first, as kube-scheduler does. Each placement is assumed, so
+that the next member sees it, and all are taken back at the end. Members that need no affinity pool count as
+fitting. Once enough members are placed, further ones are single pods.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, field, replace
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.marks import GUARD_ENTRY
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.placement.placer import DETAIL, Placer
+from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady, Signature, TooManySignatures
+from sharing_affinity.engine.state.pod_groups import group_key
+from sharing_affinity.engine.types import Decision, NotServed, Placed, PodKey, Reason, Unplaced
+
+
+@dataclass(slots=True)
+class Plan:
+    """The decisions on the members that depend on the gang. A ``refusal`` replaces all of them."""
+
+    members: dict[PodKey, Decision] = field(default_factory=dict)
+    refusal: Unplaced | NotServed | None = None
+
+
+def depends_on_gang(alone: Decision) -> bool:
+    """Whether the gang decides on a pod with this answer. Other answers name a problem of the pod itself."""
+    return isinstance(alone, Placed) or (alone.reason is Reason.NO_NODE and alone.finding is None)
+
+
+def _reserved_for_guard(placed: Placed) -> Placed:
+    """kube-scheduler would remove a reservation for the pod in each attempt, one request after the other."""
+    return replace(placed, writes=tuple(replace(write, reserved_for=GUARD_ENTRY) for write in placed.writes))
+
+
+class Gangs:
+    def __init__(self, state: ClusterState, placer: Placer) -> None:
+        self._state, self._placer = state, placer
+
+    def plan(self, pod: Pod, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Plan:
+        """Decide on the gang of a pod. Changes nothing but queues."""
+        state = self._state
+        needed, members = state.groups.needed(pod), state.groups.members(pod)
+        awaited = frozenset({hints.pod_group(*group_key(pod)), hints.members(*group_key(pod))})
+        if len(members.ready) < needed:
+            finding = Cause.INCOMPLETE_GANG(group=pod.group, needed=needed, ready=len(members.ready))
+            return Plan(refusal=Unplaced(Reason.NO_NODE, finding, hints=awaited))
+        # Required spread holds only in kube-scheduler's order. Within one second, that is the order of arrival.
+        waiting = [key for key in members.arrived if key in members.ready and key not in members.placed]
+        waiting.sort(key=lambda key: state.pods[key].meta.created)
+        try:
+            decisions = self._try(waiting, now, new_uuid, detail)
+        except NotReady as pending:
+            return Plan(refusal=Unplaced(Reason.EXTRACTION_PENDING, hints=awaited | {pending.hint}))
+        except TooManySignatures:
+            return Plan(refusal=Unplaced(Reason.UNSUPPORTED, Cause.TOO_MANY_SELECTORS(), hints=awaited))
+        plan = Plan({key: decision for key, decision in decisions.items() if depends_on_gang(decision)})
+        failed = [
+            d for d in decisions.values() if not isinstance(d, Placed) and d.reason is not Reason.NOT_OURS
+        ]
+        fitting = len(members.ready) - len(failed)
+        if fitting < needed:
+            finding = Cause.GANG_WITHOUT_ROOM(group=pod.group, needed=needed, fitting=fitting)
+            passing = (d for d in failed if d.reason in (Reason.EXTRACTION_PENDING, Reason.WAITING))
+            full = (replace(d, finding=finding) for d in failed if depends_on_gang(d))
+            plan.refusal = replace(
+                next(passing, None) or next(full, None) or Unplaced(Reason.NO_NODE, finding),
+                hints=awaited.union(*(d.hints for d in failed), *map(state.lasting_hints, members.ready)),
+                retry_at=min((d.retry_at for d in failed if d.retry_at is not None), default=None),
+            )
+        return plan
+
+    def _signatures(self, pods: list[PodKey]) -> list[Signature]:
+        state = self._state
+        claims = (state.claims.get((key[0], entry.claim)) for key in pods for entry in state.pods[key].claims)
+        return list(dict.fromkeys(self._placer.reader.signatures(c for c in claims if c is not None)))
+
+    def _try(
+        self, pods: list[PodKey], now: float, new_uuid: Callable[[], str], detail: int
+    ) -> dict[PodKey, Decision]:
+        state = self._state
+        # Selectors are evaluated before the plan, in steps between other decisions.
+        signatures, namespace = self._signatures(pods), pods[0][0]
+        state.device_index.require(signatures, namespace)
+        decisions: dict[PodKey, Decision] = {}
+        assumed: list[Placed] = []
+        refused: dict[Hashable, Decision] = {}
+        try:
+            for key in pods:
+                like = likeness(state, key)
+                decision = refused.get(like) or self._placer.decide(key, now, new_uuid, detail)
+                if isinstance(decision, Placed):
+                    decision = _reserved_for_guard(decision)
+                    assumed.append(decision)
+                    state.assume_placed(decision)
+                    self._update_index(signatures, namespace)
+                elif depends_on_gang(decision):
+                    refused[like] = decision
+                decisions[key] = decision
+        finally:
+            for write in (write for placed in assumed for write in placed.writes):
+                state.release_assumption(write.uid)
+        self._update_index(signatures, namespace)
+        return decisions
+
+    def _update_index(self, signatures: list[Signature], namespace: str) -> None:
+        """Apply the plan's own changes to the index. Waiting would not help: each plan makes them again."""
+        state = self._state
+        while True:
+            try:
+                return state.device_index.require(signatures, namespace)
+            except NotReady:
+                state.pending.happened(state.device_index.work())
