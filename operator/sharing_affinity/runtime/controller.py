@@ -55,6 +55,8 @@ SLICE: Final = 0.010
 """Maximum seconds of each stage in the engine's thread."""
 GATHER: Final = 0.003
 """Seconds between two turns when no evaluation waits."""
+BUSY_GATHER: Final = 0.020
+"""The same while allocations are being written, and no pod is due."""
 BACKLOG: Final = 500
 """Changes that may wait for the engine. Each holds a decoded object of tens of KiB."""
 RELEASES: Final = 0.5
@@ -274,9 +276,14 @@ class Controller:
                 await self._turn()
                 self.turned_at = self._clock()
                 # A turn has a price of its own, so what comes in quick succession shares one.
-                await asyncio.sleep(0 if self._remaining or self._items else GATHER)
+                await asyncio.sleep(self._gathering())
         finally:
             self._thread.shutdown(wait=False, cancel_futures=True)
+
+    def _gathering(self) -> float:
+        if self._remaining or self._items:
+            return 0.0
+        return BUSY_GATHER if self.writes.busy and self._next_at > self._wall() else GATHER
 
     async def _turn(self) -> None:
         started = time.perf_counter()

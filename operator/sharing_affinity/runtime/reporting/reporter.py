@@ -117,7 +117,7 @@ class Reporting:
         self._failing: set[str] = set()
         self._blocked: dict[PoolId, frozenset[str]] = {}
         """Unreconstructable devices that are in the log."""
-        self._looked_at = 0.0
+        self._looked_at = self._counted_at = 0.0
         self._fed_at = float("-inf")
         self._leads = False
         self._untold: deque[tuple[float, Notice]] = deque(maxlen=1000)
@@ -272,11 +272,11 @@ class Reporting:
 
     def due(self, *, busy: bool) -> Wanted | None:
         """The pools and slices to look up now, if any."""
-        pause = BUSY_VIEWS if busy else VIEWS
-        elapsed = self._clock() - self._looked_at
-        if elapsed < min(pause, FIGURES):
+        now = self._clock()
+        views = now - self._looked_at >= (BUSY_VIEWS if busy else VIEWS)
+        if not views and now - self._counted_at < FIGURES:
             return None
-        views = elapsed >= pause
+        self._counted_at = now
         return Wanted(tuple(self._pools) if views else (), tuple(self._slices) if views else ())
 
     def rests(self) -> float:
