@@ -80,3 +80,15 @@ def test_a_claim_of_the_group_is_refused(kubeconfig, site):
         )
         eventually("the other member's reason", lambda: site.condition_of("a2"))
         assert site.allocation("a2") is None
+
+
+@pytest.mark.long
+def test_a_gang_that_kube_scheduler_refuses_gives_its_devices_back(kubeconfig, site):
+    """The member without a claim fits on no node."""
+    gangs(site, "a", schedulingPolicy={"gang": {"minCount": 3}})
+    spec = {"containers": [{"name": "main", "image": "none"}], "nodeSelector": {"no": "where"}}
+    site.pod("launcher", resourceClaims=[], schedulingGroup={"podGroupName": "a"}, **spec)
+    with running(kubeconfig, "--fence-settle", "0"):
+        eventually("the allocations", lambda: site.allocation("a1") and site.allocation("a2"))
+        gangs(site, "b")
+        site.until_bound("b1", "b2")

@@ -4,14 +4,31 @@ import threading
 import time
 
 import pytest
-from harness.faults import Rule
-from harness.operator import MERGE, eventually
+from harness.faults import FaultProxy, Rule
+from harness.operator import MERGE, eventually, running
 from harness.scheduler import LIKED, PICKY, SERVED
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
 
 # No test outlasts the cool-down or an exclusion.
 FLAGS = ("--fence-settle", "0", "--cool-down", "3600", "--exclusion", "3600", *SERVED)
+OPERATOR_SEES_PODS = threading.Event()
+
+
+@pytest.fixture(scope="module")
+def proxy(control_plane):
+    with FaultProxy(control_plane.kubeconfig) as started:
+        OPERATOR_SEES_PODS.set()
+        started.add(Rule(path=r"/pods\?", watch=True, flowing=OPERATOR_SEES_PODS))
+        yield started
+
+
+@pytest.fixture(scope="module")
+def operator(proxy, kubeconfig, tmp_path_factory):
+    with running(
+        proxy.kubeconfig(kubeconfig, tmp_path_factory.mktemp("moves") / "config"), *FLAGS
+    ) as process:
+        yield process
 
 
 def refused_for(site, words):
@@ -69,3 +86,21 @@ def test_a_claim_moves_if_the_scheduler_skips_the_refusal_after_its_clear(site, 
     site.until_bound("pod")
 
     assert site.node_of("pod") == site.allocation("pod")[0] == right
+
+
+def test_a_claim_stays_if_the_live_pod_has_a_node(site, scheduler, proxy):
+    """Another scheduler binds the pod while the operator's watch of pods is late."""
+    wrong, _, clear = wrong_choice(site, scheduler)
+    check = proxy.add(Rule("GET", f"/{site.namespace}/pods", held=threading.Event()))
+    clear.set()
+    eventually("the live check", lambda: check.hits)
+    OPERATOR_SEES_PODS.clear()
+    try:
+        binding = {"metadata": {"name": "pod"}, "target": {"name": wrong}}
+        site.cluster.request("POST", site.path("pod", "pod", "binding"), binding)
+        check.held.set()
+        time.sleep(2)
+    finally:
+        OPERATOR_SEES_PODS.set()
+
+    assert eventually("a device", lambda: site.allocation("pod"))[0] == wrong

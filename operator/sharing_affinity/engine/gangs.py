@@ -52,7 +52,7 @@ class Gangs:
         if len(members.ready) < needed:
             finding = Cause.INCOMPLETE_GANG(group=pod.group, needed=needed, ready=len(members.ready))
             return Plan(refusal=Unplaced(Reason.NO_NODE, finding, hints=awaited))
-        # Required spread holds only in kube-scheduler's order. Within one second, that is the order of arrival.
+        # Required spread holds only in kube-scheduler's order, which is the order of arrival.
         waiting = [key for key in members.arrived if key in members.ready and key not in members.placed]
         waiting.sort(key=lambda key: state.pods[key].meta.created)
         try:

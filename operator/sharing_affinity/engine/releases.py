@@ -10,8 +10,8 @@ Reasons to free an allocation (`_reason`):
 3. The other claims of the pod cannot be allocated on that node, or its gang lacks members or room.
 4. Another pod needs the device or the node: the grace time is over, kube-scheduler could not place the pod
    of the allocation (`_was_refused`), and without the allocation the other pod could be placed. One
-   allocation is freed for each waiting pod. Nothing is freed while kube-scheduler is down. The allocations of
-   a gang count as one, because another gang may need all of them.
+   allocation is freed for each waiting pod. No reserved claim is freed while kube-scheduler is down. The
+   allocations of a gang count as one, because another gang may need all of them.
 
 kube-scheduler may be binding the pod at the same moment. It writes nothing to a claim that its pod has
 reserved already, so there would be no conflict. Therefore an allocation is freed in steps:
