@@ -70,6 +70,9 @@ class PodTracker:
         for key in self._claim_keys(pod):
             self._link(key, pod)
         if pod.node_name:
+            if before is not None and not before.node_name:
+                # Its last answer was about a pod without a node, and must not delay a repair.
+                self.pending.drop(pod.key)
             self._note_missing(pod, now)
         elif before is None or not _same_request(before, pod):
             self._put_or_drop(pod)
