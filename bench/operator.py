@@ -117,6 +117,9 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
     """Measure pods per second in turns. Returns the missed targets."""
     kinds = ["stock", "operator", *(["other"] if args.other else [])]
     runs: dict[str, list[dict[str, float]]] = {kind: [] for kind in kinds}
+    with running(bench.cluster, args) as first:
+        # Until an operator has written the policies' parameter, the API server looks for it at each write.
+        await until("the policies' parameter", lambda: first.said("DeviceClasses with fenced devices"), first)
     for pair in range(args.pairs):
         # The control plane changes with every run, so no kind is always the first.
         for kind in reversed(kinds) if pair % 2 else kinds:
