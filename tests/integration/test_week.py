@@ -166,7 +166,7 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     print(f"from creation to binding: p50 {p50:.2f} s, p99 {p99:.2f} s; the slowest:")
     for seconds, pod in slowest[-10:]:
         created, seen = judge.created[pod], allocations.last_seen(pod)
-        allocated = "" if seen is None else f", allocated after {seen - created:.2f} s"
+        allocated = "" if seen is None else f", allocated after {max(0.0, seen - created):.2f} s"
         print(f"  {pod}: created at {created - began:.1f} s{allocated}, bound after {seconds:.2f} s")
     # A node can be lost between allocation and binding, which no choice avoids.
     lost = {node_name(action.node) for _, action in plan if isinstance(action, LoseNode)}

@@ -140,6 +140,9 @@ def test_a_node_is_refused_if_its_allocation_ends_while_the_pod_waits(story, ref
             spec = {"nodeName": "any"} if step == "bound" else {}
             allocations.see_pod({"metadata": meta, "spec": spec}, step == "bound")
         else:
-            status = {"allocation": {"devices": {"results": [{"pool": step}]}}, "reservedFor": [meta]}
+            status = {
+                "allocation": {"devices": {"results": [{"pool": step}]}},
+                "reservedFor": [{"resource": "pods", "name": "p"}],
+            }
             allocations.see_claim({"metadata": meta, "status": {} if step == "clear" else status}, True, 0)
     assert allocations.refused() == [("n/p", node) for node in refused]

@@ -1,4 +1,4 @@
-"""Finds refused nodes: allocations that were cleared while their pod still waited.
+"""Finds refused nodes: allocations that were cleared unused, while their pod still waited.
 
 Pods and claims come from two watches, in any order. One etcd stores both, so their resourceVersions compare.
 """
@@ -13,7 +13,7 @@ from typing import Any
 Json = dict[str, Any]
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class _Allocation:
     node: str
     seen: float
@@ -43,6 +43,8 @@ class Allocations:
             node = status["allocation"]["devices"]["results"][0]["pool"]
             allocation = self._of_claim.setdefault(meta["uid"], _Allocation(node, now))
             for pod in status.get("reservedFor") or ():
+                if pod["resource"] != "pods":
+                    continue
                 if allocation not in (known := self._of_pod[f"{meta['namespace']}/{pod['name']}"]):
                     known.append(allocation)
         elif (cleared := self._of_claim.pop(meta["uid"], None)) and there:
@@ -54,9 +56,11 @@ class Allocations:
 
     def refused(self) -> list[tuple[str, str]]:
         """Pod and node of each refusal."""
+        # Of the pods that share a claim, kube-scheduler may bind another than the reserved one.
+        used = {allocations[-1] for pod, allocations in self._of_pod.items() if pod in self._bound}
         return [
             (pod, allocation.node)
             for pod, allocations in self._of_pod.items()
-            for allocation in (allocations[:-1] if pod in self._bound else allocations)
-            if allocation.cleared_version < self._ended_version.get(pod, inf)
+            for allocation in allocations
+            if allocation not in used and allocation.cleared_version < self._ended_version.get(pod, inf)
         ]
