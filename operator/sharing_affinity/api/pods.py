@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import names
@@ -152,6 +152,28 @@ def parse_pod(raw: object) -> Pod:
         owner=_owner(metadata),
         started=shared(status.text("startTime")),
     )
+
+
+_SHARED: Final = (
+    "labels", "requests", "scored_requests", "features", "tolerations", "node_selector", "node_affinity",
+    "pod_affinity", "pod_anti_affinity", "spread", "preferences", "owner", "started",
+)  # fmt: skip
+
+
+def with_parts_of(before: Pod, pod: Pod) -> Pod:
+    """Let a pod keep the unchanged parts of its previous view.
+
+    Its replicas share these, also when the cache of `once` has long dropped them.
+    """
+    kept = {}
+    for name in _SHARED:
+        old, new = getattr(before, name), getattr(pod, name)
+        if old is not new and old == new:
+            kept[name] = old
+    if not kept:
+        return pod
+    # The keys of the indexes hold the first copy of the name.
+    return replace(pod, meta=replace(pod.meta, name=before.meta.name), **kept)
 
 
 def _containers(pod: Reader) -> tuple[PodResources, tuple[HostPort, ...], frozenset[str]]:

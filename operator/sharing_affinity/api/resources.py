@@ -42,15 +42,12 @@ def read_amounts(reader: Reader) -> dict[str, int]:
 
 def read_resources(spec: Reader, status: Reader) -> PodResources:
     requests = _requests(spec, status, _NOTHING)
-    pending = bound = _requests(spec, status, _UNSTATED)
+    scored = _requests(spec, status, _UNSTATED)
+    pending = bound = (scored.get("cpu", 0), scored.get("memory", 0))
     if _pod_level(spec):
         # In the sum of a node, one request for a resource is enough for such a pod.
-        bound = {**pending, **requests}
-    return PodResources(
-        {name: amount for name, amount in requests.items() if amount},
-        (pending.get("cpu", 0), pending.get("memory", 0)),
-        (bound.get("cpu", 0), bound.get("memory", 0)),
-    )
+        bound = (requests.get("cpu", pending[0]), requests.get("memory", pending[1]))
+    return PodResources({name: amount for name, amount in requests.items() if amount}, pending, bound)
 
 
 def pod_requests(spec: Reader) -> dict[str, int]:

@@ -1,5 +1,6 @@
 """Pods and nodes are read as kube-scheduler reads them, and replicas share their equal parts."""
 
+import copy
 import json
 
 import pytest
@@ -7,6 +8,7 @@ from harness import objects
 
 from sharing_affinity.api import BadObject, parse_node, parse_pod
 from sharing_affinity.api.nodes import NodeTaint, PodToleration
+from sharing_affinity.api.pods import with_parts_of
 
 MIB = 1 << 20
 INFEASIBLE = {"conditions": [{"type": "PodResizePending", "status": "True", "reason": "Infeasible"}]}
@@ -138,6 +140,13 @@ def test_replicas_share_their_equal_parts():
         assert getattr(first, part) is getattr(second, part), part
     assert first.labels["app"] is second.labels["app"]
     assert pod({"app": "web"}).labels is pod({"app": "web"}).labels
+
+
+def test_a_later_view_keeps_unchanged_parts_and_takes_the_changes():
+    before = copy.deepcopy(pod({"app": "a"}, containers=[container(1)]))
+    resized = pod({"app": "a"}, containers=[container(2)])
+    assert with_parts_of(before, resized) == resized
+    assert with_parts_of(before, resized).labels is before.labels
 
 
 @pytest.mark.parametrize("field", ["matchLabelKeys", "mismatchLabelKeys"])
