@@ -72,6 +72,7 @@ def test_a_gang_whose_second_allocation_is_late(kubeconfig, site, tmp_path, endi
                 assert site.allocation("a1") is None
 
 
+@pytest.mark.long
 def test_a_claim_of_the_group_is_refused(kubeconfig, site):
     gangs(site, "a", resourceClaims=[{"name": "c0", "resourceClaimName": "a1"}])
     with running(kubeconfig, *FLAGS):

@@ -110,6 +110,7 @@ def test_the_next_leader_wakes_the_pod_and_removes_the_marks(kubeconfig, site, p
         eventually("the marks to go", lambda: not marks(site, "high"))
 
 
+@pytest.mark.long
 def test_cleanup_removes_the_marks(site, proxy, through):
     crash_with_marks(site, proxy, through)
     done = command(site.cluster.kubeconfig, "cleanup", "--yes")
@@ -139,7 +140,7 @@ def test_waking_does_not_hide_a_held_bind(site, scheduler, proxy, through, late)
         site.until_bound("high")
 
         assert site.allocation("high")[0] == node
-        assert not operator.said('"released"')
+        assert not operator.said("is tainted NoExecute")
 
 
 def test_a_pod_that_fits_costs_two_writes(site, proxy, through):
