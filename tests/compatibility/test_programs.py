@@ -92,6 +92,8 @@ def test_usage():
     assert list(usage.placed()) == [(plain, "node-a"), (shy, "node-b")]
     assert list(usage.placed(["other"])) == []
     assert list(usage.repelling()) == [(shy, "node-b")]
+    assert list(usage.repelling(shy)) == []
+    assert [nodes for _, nodes in usage.around(shy)] == [{"node-a": 1}]
 
 
 def test_a_profile_reports_a_network():

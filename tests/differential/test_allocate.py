@@ -21,8 +21,9 @@ from sharing_affinity.allocator import NodeError, Search, Selectors
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import parse_claim, quantity
 from sharing_affinity.engine import Applied, Options
+from sharing_affinity.engine.placement.attempt import MAX_STEPS
 from sharing_affinity.engine.placement.candidates import affinity_problem
-from sharing_affinity.engine.placement.placer import MAX_STEPS, Placer
+from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.cluster_state import ClusterState

@@ -5,6 +5,12 @@ import sys
 
 from sharing_affinity.deprecated.forwarding import Names
 
+_LIMITS = {
+    ".engine.placement.attempt": "MAX_ALL_STEPS MAX_STEPS",
+    ".engine.placement.contest": "MAX_COMPARED",
+    ".engine.placement.hand_over": "MAX_ORDINARY ORDINARY_DELAY",
+    ".engine.placement.refusal": "MANY_NODES",
+}
 _TABLE = {
     ".allocator": {".allocator.model": "Chosen", ".deprecated.builder": "Builder KeysOf"},
     ".allocator.model": {".deprecated.builder": "KeysOf"},
@@ -30,19 +36,15 @@ _TABLE = {
     ".cli.explain": {".inspection.explanation": "explanation", ".cli._printing.explanations": "ranges"},
     ".engine": {".engine.types": "DeviceVerdict Diagnosis Event NodeVerdict"},
     ".engine.auditing": {".engine.audit": "STEP audit misplaced rebuild"},
-    ".engine.deciding": {
-        ".engine.placement.placer": "MAX_STEPS MAX_ALL_STEPS MAX_COMPARED DETAIL Decider=Placer"
-    },
+    ".engine.deciding": {**_LIMITS, ".engine.placement.placer": "DETAIL Decider=Placer"},
     ".engine.extracting": {".engine.queue.extraction_queue": "Extractors Extractions=ExtractionQueue"},
     ".engine.matching": {
         ".engine": "PoolId",
         ".engine.state.device_index": "Signature AT_ONCE TooManySignatures signature Matches",
     },
     ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
-    ".engine.placement": {
-        ".engine.placement.placer": "Placer DETAIL MANY_NODES MAX_ALL_STEPS MAX_COMPARED MAX_ORDINARY "
-        "MAX_STEPS ORDINARY_DELAY REPAIR_DELAY"
-    },
+    ".engine.placement": {**_LIMITS, ".engine.placement.placer": "Placer DETAIL REPAIR_DELAY"},
+    ".engine.placement.placer": _LIMITS,
     ".engine.published": {".engine.state.pool_cache": "Refreshed"},
     ".engine.releasing": {".engine.releases": "is_own"},
     ".engine.setbacks": {".engine.queue.node_backoff": "Exclusion"},
@@ -51,13 +53,18 @@ _TABLE = {
         ".engine.state.cluster_state": "World=ClusterState",
         ".engine.state.assumptions": "ClaimKey Assumption",
     },
+    ".nodes.usage": {".deprecated.nodes": "Found Kind kind_of"},
     ".runtime.reporting": {
         ".runtime.reporting.reporter": "Reporting Shown Views Wanted BUSY_VIEWS FIGURES LISTED_CLAIMS "
         "UNTOLD VIEWS"
     },
     ".runtime.settings": {".api.gates": "GATES parse_gates"},
 }
-_SUCCESSORS = {"KeysOf": ".allocator.Problem.keys", ".deprecated.builder": ".engine.Engine.decide"}
+_SUCCESSORS = {
+    "KeysOf": ".allocator.Problem.keys",
+    ".deprecated.builder": ".engine.Engine.decide",
+    ".deprecated.nodes": ".nodes.Usage.placements",
+}
 NAMES = Names("sharing_affinity", _TABLE, _SUCCESSORS)
 sys.meta_path.append(NAMES)
 

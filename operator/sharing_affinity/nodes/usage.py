@@ -4,9 +4,9 @@ claim was allocated for it there."""
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.affinity import PodAffinityTerm, Spread
@@ -67,27 +67,10 @@ class Load:
         return tuple(port for pod in self.pods.values() for port in pod.host_ports)
 
 
-class Kind(NamedTuple):
-    """What matters to other pods: namespace, labels, anti-affinity, and whether the pod is being deleted."""
-
-    namespace: str
-    labels: frozenset[tuple[str, str]]
-    repels: tuple[PodAffinityTerm, ...]
-    ending: bool
-
-
 def label_names(constraints: Iterable[PodAffinityTerm | Spread]) -> set[str]:
     """The names of the labels that these constraints on pods select."""
     selectors = (constraint.selector for constraint in constraints)
     return {requirement.key for selector in selectors if selector for requirement in selector.requirements}
-
-
-def kind_of(pod: Pod) -> Kind:
-    return Kind(pod.meta.namespace, frozenset(pod.labels.items()), pod.pod_anti_affinity, pod.meta.deleting)
-
-
-Found = tuple[Kind, Mapping[str, int]]
-"""Pods of one kind, with their number by node."""
 
 
 class Usage:
@@ -160,19 +143,6 @@ class Usage:
     def is_repelling(self) -> bool:
         """Whether any counted pod has required anti-affinity."""
         return bool(self._repelling)
-
-    def around(self, pod: Pod, namespaces: Iterable[str] | None = None) -> Iterator[Found]:
-        """The other pods in some namespaces, or in all, by kind and node."""
-        wanted = None if namespaces is None else set(namespaces)
-        kinds: dict[Kind, Counter[str]] = {}
-        for key, node in self._where.items():
-            if key != pod.key and (wanted is None or key[0] in wanted):
-                kinds.setdefault(kind_of(self._loads[node].pods[key]), Counter())[node] += 1
-        return iter(kinds.items())
-
-    def repelling(self, pod: Pod) -> Iterator[Found]:
-        """The other pods with required anti-affinity."""
-        return (found for found in self.around(pod) if found[0].repels)
 
     def placements(self) -> Mapping[PodKey, str]:
         return self._where

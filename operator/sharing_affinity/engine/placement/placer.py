@@ -27,15 +27,9 @@ from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement import bind_order, filters, hand_over, node_choice, refusal
-from sharing_affinity.engine.placement.attempt import MAX_ALL_STEPS as MAX_ALL_STEPS
-from sharing_affinity.engine.placement.attempt import MAX_STEPS as MAX_STEPS
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.contest import MAX_COMPARED as MAX_COMPARED
-from sharing_affinity.engine.placement.hand_over import MAX_ORDINARY as MAX_ORDINARY
-from sharing_affinity.engine.placement.hand_over import ORDINARY_DELAY as ORDINARY_DELAY
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
-from sharing_affinity.engine.placement.refusal import MANY_NODES as MANY_NODES
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
@@ -269,7 +263,7 @@ class Placer:
 
     def _leave(self, pod_claims: PodClaims, now: float, awaited: Hints) -> NotServed:
         finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
-        return NotServed(Reason.NOT_OURS, finding, awaited, now + ORDINARY_DELAY)
+        return NotServed(Reason.NOT_OURS, finding, awaited, now + hand_over.ORDINARY_DELAY)
 
     def placement(
         self, pod_claims: PodClaims, solution: Solution, node: Node, now: float, new_uuid: Callable[[], str]
