@@ -170,10 +170,7 @@ def with_parts_of(before: Pod, pod: Pod) -> Pod:
         old, new = getattr(before, name), getattr(pod, name)
         if old is not new and old == new:
             kept[name] = old
-    if not kept:
-        return pod
-    # The keys of the indexes hold the first copy of the name.
-    return replace(pod, meta=replace(pod.meta, name=before.meta.name), **kept)
+    return replace(pod, **kept) if kept else pod
 
 
 def _containers(pod: Reader) -> tuple[PodResources, tuple[HostPort, ...], frozenset[str]]:
