@@ -1,7 +1,7 @@
 """Input and output of the device search, for one pod on one node.
 
-Values that each decision creates are named tuples, which are created three times as fast as frozen
-dataclasses.
+Values that each decision creates are named tuples or plain dataclasses, which are created three times as fast
+as frozen ones. Nothing changes them.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Abort(Exception):  # noqa: N818 - it ends the attempt for the pod, on ever
         self.cause, self.pool, self.claim = cause, pool, claim
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Candidate:
     """A device that the selectors of a request match. ``error``: a selector failed on the device."""
 
@@ -43,7 +43,7 @@ class Candidate:
     error: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Leaf:
     """A request, or one of its alternatives, with the devices that match.
 

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from typing import Final
 
 from sharing_affinity.pools import Pool, PoolDevice, device_serves, serves
 
+_NONE: Final[frozenset[str]] = frozenset()
 
-@dataclass(frozen=True, slots=True)
+
+@dataclass(slots=True)
 class NodePool:
     """A pool that has slices for a node, with the devices of these slices. An unusable pool has none.
 
@@ -22,7 +25,7 @@ class NodePool:
 
     pool: Pool
     devices: tuple[PoolDevice, ...]
-    elsewhere: frozenset[str] = frozenset()
+    elsewhere: frozenset[str] = _NONE
 
 
 def pools_on_node(pools: Iterable[Pool], node: str, labels: Mapping[str, str]) -> tuple[NodePool, ...]:
@@ -33,11 +36,14 @@ def pools_on_node(pools: Iterable[Pool], node: str, labels: Mapping[str, str]) -
         relevant = [m for m in pool.members if serves(m, node, labels)]
         if not relevant:
             continue
-        here = {m.meta.name for m in relevant}
-        devices = tuple(d for d in pool.devices if d.slice.meta.name in here)
-        elsewhere = frozenset(
-            d.name for d in devices if d.slice.per_device and not device_serves(d.device, node, labels)
-        )
+        devices, elsewhere = pool.devices, _NONE
+        if len(relevant) < len(pool.members):
+            here = {m.meta.name for m in relevant}
+            devices = tuple(d for d in devices if d.slice.meta.name in here)
+        if any(m.per_device for m in relevant):
+            elsewhere = frozenset(
+                d.name for d in devices if d.slice.per_device and not device_serves(d.device, node, labels)
+            )
         late = pool.usable and any(d.binding_conditions is not None for m in relevant for d in m.devices)
         (binding if late else plain).append(NodePool(pool, devices, elsewhere))
     return (*plain, *binding)

@@ -66,6 +66,8 @@ def scoped_configs(claim: Claim, selected: Sequence[Leaf]) -> tuple[DeviceConfig
         by_class.setdefault(leaf.device_class.meta.name, []).append(leaf)
     scoped: list[DeviceConfig] = []
     for leaves in by_class.values():
+        if not leaves[0].device_class.configs:
+            continue
         requests = () if len(by_class) == 1 else tuple(leaf.name for leaf in leaves)
         scoped += (_scoped(config, FROM_CLASS, requests) for config in leaves[0].device_class.configs)
     for config in claim.configs:

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, auto
+from operator import attrgetter
 from typing import Final
 
 from sharing_affinity.allocator import capacity, constraints
@@ -27,6 +28,7 @@ from sharing_affinity.extraction import ClaimError, Extracted, SliceError
 from sharing_affinity.locks import DeviceId, Ledger, LockState
 from sharing_affinity.pools import Pool
 
+_COUNT: Final = attrgetter("count")
 _NOTHING: Final[Mapping[str, Quantity]] = {}
 
 
@@ -84,7 +86,7 @@ class Search:
         for claim, requests in zip(self._problem.claims, self._problem.requests, strict=True):
             total = 0
             for request, leaves in zip(claim.requests, requests, strict=True):
-                total += min(leaf.count for leaf in leaves)
+                total += min(map(_COUNT, leaves))
                 if total > names.MAX_RESULTS_PER_CLAIM:
                     raise NodeError(
                         f"claim {claim.meta.name}, request {request.name}: needs more than "
@@ -255,7 +257,7 @@ class Search:
     def _is_repelled(self, leaf: Leaf, candidate: Candidate) -> bool:
         """Whether the request does not tolerate a taint. The operator's own taint does not count."""
         return any(
-            not taint.is_fence and taint.blocks and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
+            taint.blocks and not taint.is_fence and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
             for taint in candidate.entry.taints
         )
 

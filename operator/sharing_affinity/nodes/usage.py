@@ -102,7 +102,9 @@ class Usage:
         else:
             same = True
         if node:
-            self._loads.setdefault(node, Load()).add(pod)
+            if node not in self._loads:
+                self._loads[node] = Load()
+            self._loads[node].add(pod)
             self._where[key] = node
             if not pod.node_name:
                 self.coming[key] = node

@@ -30,10 +30,10 @@ def constraint(
 
 def has_history(state: ClusterState, pod_claims: PodClaims) -> bool:
     """Whether `time_constraint` can exclude any node."""
-    return bool(state.node_backoff.of(pod_claims.pod)) or any(
-        claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod_claims.pod.key)
-        for claim in pod_claims.ours
-    )
+    for claim in pod_claims.ours:
+        if claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod_claims.pod.key):
+            return True
+    return bool(state.node_backoff.of(pod_claims.pod))
 
 
 def time_constraint(

@@ -13,7 +13,7 @@ from sharing_affinity.engine.state.node_index import NodeRooms, Wanted
 _FEW: Final = 100
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Fitting:
     """The nodes of an index that may have room for a request, in order."""
 

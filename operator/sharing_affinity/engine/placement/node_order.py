@@ -24,6 +24,7 @@ from sharing_affinity.engine.state.node_index import has_room
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 
+_NOT_SELECTED: Final = Cause.NODE_AFFINITY()
 _BACKOFF_TOPOLOGY: Final = (ZONE, HOSTNAME)
 
 
@@ -83,11 +84,17 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         # All requests are for admin access: any matching device will do.
         names = _all_nodes(state, pod_claims)
         return Choice((), (names,), (names,), only, why, supplies)
-    found = [matches for way in requests[anchor] for matches in way.matches]
-    packed = tuple(names for supply in supplies[anchor] for names in supply.packed.lists)
-    free = tuple(names for supply in supplies[anchor] for names in supply.open.lists)
-    matching = free if any(m.elsewhere for m in found) else tuple(m.where.nodes for m in found)
-    return Choice(packed, free, matching, only, why, supplies)
+    packed: list[Names] = []
+    free: list[Names] = []
+    matching: list[Names] = []
+    anywhere = False
+    for way, supply in zip(requests[anchor], supplies[anchor], strict=True):
+        packed += supply.packed.lists
+        free += supply.open.lists
+        for matches in way.matches:
+            matching.append(matches.where.nodes)
+            anywhere |= bool(matches.elsewhere)
+    return Choice(tuple(packed), tuple(free), tuple(free if anywhere else matching), only, why, supplies)
 
 
 def _supply(
@@ -183,19 +190,20 @@ def _only(
     state: ClusterState, pod: Pod, allocated: Sequence[Claim]
 ) -> tuple[Collection[str] | None, Finding]:
     """The smallest set of nodes that an index gives for the pod's claims, node selector and affinity."""
+    if not (allocated or pod.node_selector or pod.node_affinity):
+        return None, _NOT_SELECTED
     sets: list[tuple[Collection[str], Finding]] = []
     for claim in allocated:
         held = state.allocation_of(claim)
         node = held.node if held is not None else None
         if node is not None:
             sets.append(((node,), Cause.CLAIM_ELSEWHERE(claim=claim.meta.name)))
-    reason = Cause.NODE_AFFINITY()
-    sets += [(state.labelled.get(pair, ()), reason) for pair in pod.node_selector.items()]
+    sets += [(state.labelled.get(pair, ()), _NOT_SELECTED) for pair in pod.node_selector.items()]
     if pod.node_affinity is not None:
         named = _named(state, pod.node_affinity)
         if named is not None:
-            sets.append((named, reason))
-    return min(sets, key=lambda found: len(found[0]), default=(None, reason))
+            sets.append((named, _NOT_SELECTED))
+    return min(sets, key=lambda found: len(found[0]), default=(None, _NOT_SELECTED))
 
 
 def _named(state: ClusterState, selector: NodeSelector) -> set[str] | None:

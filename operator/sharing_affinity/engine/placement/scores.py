@@ -57,7 +57,10 @@ class Scorer:
             ]
         if volumes is not None:
             found["VolumeBinding"] = [volumes.score(node) for node in nodes]
-        return {plugin: [WEIGHTS[plugin] * score for score in column] for plugin, column in found.items()}
+        for plugin, column in found.items():
+            if (weight := WEIGHTS[plugin]) != 1:
+                found[plugin] = [weight * score for score in column]
+        return found
 
     def _stated_spread(self) -> list[tuple[int, Count]]:
         census, stated = self._surroundings.census, self._pod.preferences.spread

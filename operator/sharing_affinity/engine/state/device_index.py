@@ -139,9 +139,10 @@ class DeviceIndex:
         Raises :class:`NotReady` or :class:`TooManySignatures`. ``asker`` is the namespace of the pod.
         """
         signatures = dict.fromkeys(wanted)
-        most = sum(map(_size, signatures)) + len(signatures) * len(self._pools) * (_POOL + _MATCH)
-        if len(signatures) > _ENTRIES or (len(signatures) > _LEAST_ENTRIES and most > self._room):
-            raise TooManySignatures
+        if len(signatures) > min(_ENTRIES, _LEAST_ENTRIES):
+            most = sum(map(_size, signatures)) + len(signatures) * len(self._pools) * (_POOL + _MATCH)
+            if len(signatures) > _ENTRIES or most > self._room:
+                raise TooManySignatures
         missing = [key for key in signatures if not self._is_current(key)]
         if missing:
             # Pods with many signatures share one lane. Otherwise none would ever have all of them at once.
@@ -176,10 +177,11 @@ class DeviceIndex:
             return known[1]
         found = []
         for device in node_pool.devices:
-            verdict = verdicts.get(device.name, False)
-            if isinstance(verdict, str) or (verdict and device.name not in node_pool.elsewhere):
-                error = "" if verdict is True else f"device {device.name}: {verdict}"
-                found.append(Candidate((*pool.id, device.name), device, pool, error))
+            name = device.name
+            verdict = verdicts.get(name, False)
+            if isinstance(verdict, str) or (verdict and name not in node_pool.elsewhere):
+                error = "" if verdict is True else f"device {name}: {verdict}"
+                found.append(Candidate((pool.driver, pool.name, name), device, pool, error))
         entry.devices += len(found) - (len(known[1]) if known is not None else 0)
         entry.candidates[pool.id] = (node_pool, tuple(found))
         return entry.candidates[pool.id][1]
