@@ -130,12 +130,15 @@ def test_remaining_claims_and_locks_are_reported() -> None:
         ("a clear a bound", "a"),
         ("a clear deleted", "a"),
         ("a deleted clear", ""),
+        ("shared: a clear a bound", ""),
+        ("shared: a clear b bound", "a"),
     ],
 )
 def test_a_node_is_refused_if_its_allocation_ends_while_the_pod_waits(story, refused):
     allocations = Allocations()
-    for version, step in enumerate(story.split()):
+    for version, step in enumerate(story.removeprefix("shared:").split()):
         meta = {"namespace": "n", "name": "p", "uid": "u", "resourceVersion": str(version)}
+        meta["ownerReferences"] = [] if story.startswith("shared:") else [{"kind": "Pod"}]
         if step in ("bound", "deleted"):
             spec = {"nodeName": "any"} if step == "bound" else {}
             allocations.see_pod({"metadata": meta, "spec": spec}, step == "bound")

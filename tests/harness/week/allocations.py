@@ -17,6 +17,8 @@ Json = dict[str, Any]
 class _Allocation:
     node: str
     seen: float
+    shared_claim: str
+    """The UID of the claim, unless it belongs to one pod."""
     cleared_version: float = inf
 
 
@@ -41,7 +43,8 @@ class Allocations:
         meta, status = claim["metadata"], claim.get("status") or {}
         if there and status.get("allocation"):
             node = status["allocation"]["devices"]["results"][0]["pool"]
-            allocation = self._of_claim.setdefault(meta["uid"], _Allocation(node, now))
+            shared = "" if meta.get("ownerReferences") else meta["uid"]
+            allocation = self._of_claim.setdefault(meta["uid"], _Allocation(node, now, shared))
             for pod in status.get("reservedFor") or ():
                 if pod["resource"] != "pods":
                     continue
@@ -56,11 +59,15 @@ class Allocations:
 
     def refused(self) -> list[tuple[str, str]]:
         """Pod and node of each refusal."""
-        # Of the pods that share a claim, kube-scheduler may bind another than the reserved one.
         used = {allocations[-1] for pod, allocations in self._of_pod.items() if pod in self._bound}
+        # kube-scheduler may begin to bind another pod of a shared claim, and clear the claim because this pod
+        # repels the reserved one. The node was right if the claim is used there after all.
+        accepted = {(a.shared_claim, a.node) for a in used if a.shared_claim}
         return [
             (pod, allocation.node)
             for pod, allocations in self._of_pod.items()
             for allocation in allocations
-            if allocation not in used and allocation.cleared_version < self._ended_version.get(pod, inf)
+            if allocation not in used
+            and (allocation.shared_claim, allocation.node) not in accepted
+            and allocation.cleared_version < self._ended_version.get(pod, inf)
         ]
