@@ -13,6 +13,7 @@ from sharing_affinity.api import (
     Pod,
     marks,
 )
+from sharing_affinity.api.pods import with_parts_of
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.queue.node_backoff import NodeBackoff
@@ -64,6 +65,8 @@ class PodTracker:
         if before is not None and before.meta.uid != pod.meta.uid:
             changes = self._pod_gone(before, now)
             before = None
+        if before is not None:
+            pod = with_parts_of(before, pod)
         self.pods[pod.key] = pod = self._without_marks(pod)
         for key in self._claim_keys(before) - self._claim_keys(pod) if before is not None else ():
             self._unlink(key, pod.key)
