@@ -70,7 +70,7 @@ rules:
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitypools]
     verbs: [list, create, patch, delete]
-  # The condition of pods that wait (--pod-conditions).
+  # The condition of pods that wait (--pod-conditions), and the marks that wake a preempting pod.
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
