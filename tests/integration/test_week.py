@@ -56,11 +56,16 @@ def test_a_short_week(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("seed", "size"), [(0, CALM), (1, LONG)], ids=["calm", "busy"])
-def test_a_week_and_the_same_without_the_operator(seed: int, size: Size) -> None:
-    with started() as cluster, Operator(cluster) as operator:
+@pytest.mark.parametrize(
+    ("seed", "size", "scheduler_qps"),
+    [(0, CALM, 1000), (0, CALM, 50), (1, LONG, 1000)],
+    ids=["calm", "equal-limits", "busy"],
+)
+def test_a_week_and_the_same_without_the_operator(seed: int, size: Size, scheduler_qps: int) -> None:
+    """The operator has its default of 50 requests per second, which is also that of kube-scheduler."""
+    with started(scheduler_qps) as cluster, Operator(cluster) as operator:
         ours = asyncio.run(play(cluster, seed, size, operator))
-    with started() as cluster:
+    with started(scheduler_qps) as cluster:
         stock = asyncio.run(play(cluster, seed, size, None))
 
     print(f"operator/kube-scheduler: p50 {ours.p50 / stock.p50:.2f}, p99 {ours.p99 / stock.p99:.2f}")
@@ -77,9 +82,11 @@ class Outcome(NamedTuple):
 
 
 @contextmanager
-def started() -> Iterator[Cluster]:
+def started(scheduler_qps: int = 1000) -> Iterator[Cluster]:
     interrupts.end_in_order()
-    options = local.Options(name=f"pytest-week-{os.getpid()}", nodes=0, controllers=CONTROLLERS)
+    options = local.Options(
+        name=f"pytest-week-{os.getpid()}", nodes=0, controllers=CONTROLLERS, scheduler_qps=scheduler_qps
+    )
     cluster = local.up(options)
     try:
         yield cluster
