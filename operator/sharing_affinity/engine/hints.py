@@ -13,7 +13,8 @@ again because an unrelated pod has ended.
 | insufficient resources on a node | `room_on` that node |
 | inter-pod affinity or topology spread | `neighbours`: the pods of a namespace changed |
 | its gang cannot start | `pod_group`, `members`, and the hints of all members |
-| volumes | `VOLUMES` |
+| a volume claim is missing or not bound | `storage_object`: that claim, its volume or its class |
+| volumes do not fit the nodes | `VOLUMES` |
 | other claims for ordinary devices | `ORDINARY_POOLS` |
 | left to kube-scheduler, because ordinary devices are free | `ORDINARY_TAKEN` |
 | an evaluation or look-up is queued | `evaluated`, `indexed`, `RULES_APPLIED` |
@@ -49,6 +50,11 @@ ANYWHERE: Final = ""
 def claim(namespace: str, name: str) -> Hint:
     """The claim was created, deleted, allocated or deallocated."""
     return ("claim", namespace, name)
+
+
+def storage_object(key: Hashable) -> Hint:
+    """A storage object of this name, or namespace and name, has changed. `ANYWHERE`: any may have."""
+    return ("storage object", key)
 
 
 def device_class(name: str) -> Hint:

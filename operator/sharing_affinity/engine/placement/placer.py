@@ -187,8 +187,8 @@ class Placer:
         state, attempt = self._state, self._attempt(pod_claims, now)
         if pod_claims.pod.node_name:
             return self._repair(attempt, new_uuid)
-        if attempt.volumes is not None and attempt.volumes.problem is not None:
-            return Unplaced(Reason.NO_NODE, attempt.volumes.problem, hints=frozenset({hints.VOLUMES}))
+        if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
+            return Unplaced(Reason.NO_NODE, problem, hints=state.storage.awaited(attempt.pod, problem))
         choice = choose(state, self.reader, pod_claims)
         try:
             winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt)

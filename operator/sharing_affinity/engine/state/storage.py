@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
 from sharing_affinity.api import Node, Pod, Volume, VolumeClaim, storage, unseen
+from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.storage import Attachment, StorageCapacity
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.routes import Route
@@ -14,9 +15,9 @@ from sharing_affinity.engine.types import Changes
 from sharing_affinity.nodes import Usage
 from sharing_affinity.nodes.volumes.inventory import Inventory
 from sharing_affinity.nodes.volumes.pod_volumes import PodVolumes as PodVolumes
+from sharing_affinity.nodes.volumes.users import claim_keys
 
-_MAY_HELP: Final = Changes(frozenset({hints.VOLUMES}))
-_OTHER_SIGHT: Final = Changes(frozenset({hints.VOLUMES, hints.NODES}))
+_OTHER_SIGHT: Final = frozenset({hints.VOLUMES, hints.NODES, hints.storage_object(hints.ANYWHERE)})
 
 
 class StorageTracker:
@@ -39,6 +40,15 @@ class StorageTracker:
     def of(self, pod: Pod) -> PodVolumes | None:
         """Prepare the checks of one decision. ``None``: no volume of the pod matters."""
         return PodVolumes(pod, self._inventory) if pod.volumes or any(pod.storage) else None
+
+    def awaited(self, pod: Pod, problem: Finding) -> hints.Hints:
+        """The hints that can end the `PodVolumes.problem` of a pod."""
+        if problem.cause is Cause.NO_VOLUME_LEFT:
+            return frozenset({hints.VOLUMES})
+        keys = claim_keys(pod)
+        claims = filter(None, map(self.claims.get, keys))
+        names = (name for claim in claims for name in (claim.volume, claim.shape.storage_class))
+        return frozenset(map(hints.storage_object, (hints.ANYWHERE, *keys, *names)))
 
     def _volume(self, before: Volume | None, after: Volume | None) -> bool:
         if before:
@@ -73,11 +83,15 @@ class StorageTracker:
 
     def _hide(self, marker: unseen.Marker, _now: float) -> Changes:
         self.unseen.add(marker.meta.name)
-        return _OTHER_SIGHT
+        return Changes(_OTHER_SIGHT)
 
     def _reveal(self, key: tuple[str, str], _now: float) -> Changes:
         self.unseen.discard(key[1])
-        return _OTHER_SIGHT
+        return Changes(_OTHER_SIGHT)
+
+
+def _may_help(key: Hashable) -> Changes:
+    return Changes(frozenset({hints.VOLUMES, hints.storage_object(key)}))
 
 
 def _route(
@@ -97,10 +111,11 @@ def _route(
             if replace(view, meta=meta) == before:
                 return Changes()
         views[key] = view
-        return _MAY_HELP if changed(before, view) else Changes()
+        return _may_help(key) if changed(before, view) else Changes()
 
     def remove(key: tuple[str, str], _now: float) -> Changes:
-        before = views.pop(key if namespaced else key[1], None)
-        return _MAY_HELP if before is not None and changed(before, None) else Changes()
+        own = key if namespaced else key[1]
+        before = views.pop(own, None)
+        return _may_help(own) if before is not None and changed(before, None) else Changes()
 
     return Route(parse, apply, remove)

@@ -195,6 +195,19 @@ def test_only_changes_that_may_help_give_the_hint(raw, created, deleted):
     assert [hints.VOLUMES in change.hints for change in changes] == [created, False, deleted]
 
 
+def test_a_pod_without_its_volume_is_woken_only_by_its_own():
+    w = world()
+    add(w, "pod", "data")
+    w.turns()
+    w.show(v.claim("other", "other"), v.volume("other"))
+    assert w.turns() == set()
+    for own in (v.claim("data", "disk"), v.volume("disk")):
+        assert not w.engine.assumed()
+        w.show(own)
+        assert w.turns() == {"pod"}
+    assert w.engine.assumed()
+
+
 def test_capacity_gives_the_hint_when_it_grows():
     w = world(v.capacity("a1", 5, "local"))
     assert [hints.VOLUMES in w.show(v.capacity("a1", size, "local")).hints for size in (3, 4)] == [
