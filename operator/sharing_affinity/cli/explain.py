@@ -27,7 +27,7 @@ _EPILOG = """\
 examples:
   sharing-affinity explain pod web-0            also: pod/web-0, po web-0
   sharing-affinity explain pods -A              all pending pods with claims
-  sharing-affinity explain pod web-0 -o wide    each node and device, or the scores
+  sharing-affinity explain pod web-0 -o wide    each node and device, or scores
   sharing-affinity explain pod web-0 -f objects.yaml
 
 Exit code: 0 if each pod is or can be placed, 1 if not.

@@ -1,6 +1,7 @@
 """Pods that fit only if kube-scheduler evicts others."""
 
-from harness.workloads.stage import REQUIRED, term, workload
+from harness.placements import REQUIRED, term
+from harness.workloads.stage import workload
 
 
 @workload

@@ -1,7 +1,8 @@
 """Pods that kube-scheduler tries more than once: gangs, and pods whose device fails to attach."""
 
 from harness.operator import MERGE, eventually
-from harness.workloads.stage import HOST, REQUIRED, ZONE, term, workload
+from harness.placements import HOST, REQUIRED, ZONE, term
+from harness.workloads.stage import workload
 
 
 def pod_group(stage, name, size):

@@ -2,7 +2,8 @@
 
 from collections import Counter
 
-from harness.workloads.stage import HOST, PREFERRED, ZONE, term, workload
+from harness.placements import HOST, PREFERRED, ZONE, term
+from harness.workloads.stage import workload
 
 
 @workload

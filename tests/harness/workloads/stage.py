@@ -8,11 +8,9 @@ from contextlib import ExitStack, contextmanager
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
 from harness.operator import SUBNET, Site, eventually, install, running
+from harness.placements import HOST, ZONE
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 
-HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
-REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 PRIORITIES = (1, 2, 3, 100)
 WORKLOADS = {}
 _CONTROLLERS = ("deployment", "replicaset", "persistentvolume-binder", "ephemeral-volume")
@@ -58,10 +56,6 @@ def play(cluster, name, *, shared):
         if not stage.retries:
             stage.check_no_node_was_refused()
         return stage.seconds
-
-
-def term(app, key=HOST, **more):
-    return {"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": key, **more}
 
 
 class Stage(Site):

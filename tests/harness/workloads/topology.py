@@ -3,7 +3,8 @@
 from collections import Counter
 
 from harness.operator import MERGE
-from harness.workloads.stage import REQUIRED, ZONE, term, workload
+from harness.placements import REQUIRED, ZONE, term
+from harness.workloads.stage import workload
 
 EVEN = term("web", ZONE, maxSkew=1, whenUnsatisfiable="DoNotSchedule")
 

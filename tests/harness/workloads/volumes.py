@@ -1,7 +1,8 @@
 """Pods with volumes."""
 
 from harness.operator import eventually
-from harness.workloads.stage import HOST, workload
+from harness.placements import HOST
+from harness.workloads.stage import workload
 
 STORAGE = "/apis/storage.k8s.io/v1"
 
