@@ -1,4 +1,4 @@
-"""Python programs as a user of c90b21c wrote them. They also pass with the packages of that commit."""
+"""Python programs as a user of c90b21c wrote them. `Usage.around` is from 5305fb6."""
 
 import dataclasses
 import uuid
@@ -94,6 +94,18 @@ def test_usage():
     assert list(usage.repelling()) == [(shy, "node-b")]
     assert list(usage.repelling(shy)) == []
     assert [nodes for _, nodes in usage.around(shy)] == [{"node-a": 1}]
+
+
+def test_checks_of_a_node():
+    node, usage = api.parse_node(objects.node()), nodes.Usage()
+    term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {}}
+    alone = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    pod = api.parse_pod(objects.pod("new", priority=1, affinity=alone, **objects.cpu("6")))
+    for counted, crowded in ((pod, False), (api.parse_pod(objects.pod("old", **objects.cpu("6"))), True)):
+        usage.assign(counted, node.name)
+        assert nodes.resource_fit(nodes.Demand(pod), node, usage.load(node.name)).preempting is crowded
+        assert bool(nodes.Neighbours(pod, usage, {node.name: node}).reason(node)) is crowded
+    assert not nodes.volume_reason(pod, node, {}, {})
 
 
 def test_a_profile_reports_a_network():

@@ -53,6 +53,8 @@ _TABLE = {
         ".engine.state.cluster_state": "World=ClusterState",
         ".engine.state.assumptions": "ClaimKey Assumption",
     },
+    ".nodes": {".deprecated.fit": "Fit resource_fit volume_reason"},
+    ".nodes.fit": {".deprecated.fit": "Fit resource_fit volume_reason"},
     ".nodes.usage": {".deprecated.nodes": "Found Kind kind_of"},
     ".runtime.reporting": {
         ".runtime.reporting.reporter": "Reporting Shown Views Wanted BUSY_VIEWS FIGURES LISTED_CLAIMS "
@@ -63,6 +65,7 @@ _TABLE = {
 _SUCCESSORS = {
     "KeysOf": ".allocator.Problem.keys",
     ".deprecated.builder": ".engine.Engine.decide",
+    ".deprecated.fit": ".engine.Engine.decide",
     ".deprecated.nodes": ".nodes.Usage.placements",
 }
 NAMES = Names("sharing_affinity", _TABLE, _SUCCESSORS)

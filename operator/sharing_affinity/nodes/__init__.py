@@ -2,11 +2,8 @@
 
 from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.nodes.fit import Demand as Demand
-from sharing_affinity.nodes.fit import Fit as Fit
 from sharing_affinity.nodes.fit import is_repelled as is_repelled
-from sharing_affinity.nodes.fit import resource_fit as resource_fit
 from sharing_affinity.nodes.fit import static_reason as static_reason
-from sharing_affinity.nodes.fit import volume_reason as volume_reason
 from sharing_affinity.nodes.topology import Neighbours as Neighbours
 from sharing_affinity.nodes.topology import namespaces_around as namespaces_around
 from sharing_affinity.nodes.usage import Load as Load
