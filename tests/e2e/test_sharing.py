@@ -139,6 +139,28 @@ def start_driver(scene: Scene) -> None:
     wait_for("the pool is joined", joined)
 
 
+def test_a_preemptor_starts_and_its_claim_loses_the_guard(scene):
+    """The other node has room but no NIC, so kube-scheduler would clear a claim without the guard."""
+    scene.pod("old", "a")
+    scene.place("old")
+    scene.cluster.kubectl("-n", scene.namespace, "label", "pod", "old", "role=old")
+    term = {"labelSelector": {"matchLabels": {"role": "old"}}, "topologyKey": "kubernetes.io/hostname"}
+    pod = demo.pod("urgent", "nic-a", images.TEST)
+    pod["metadata"]["namespace"] = scene.namespace
+    pod["spec"]["priorityClassName"] = "system-cluster-critical"
+    pod["spec"]["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    scene.cluster.apply(pod)
+
+    assert scene.place("urgent") == ("eth1", "a")
+    wait_for(
+        "only the preemptor has reserved a claim",
+        lambda: (
+            [user["name"] for c in scene.claims() for user in c["status"].get("reservedFor", ())]
+            == ["urgent"]
+        ),
+    )
+
+
 def test_a_pod_gets_its_device_from_the_mock_driver(scene: Scene) -> None:
     scene.pod("one", "a")
 
