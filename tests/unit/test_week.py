@@ -132,6 +132,7 @@ def test_remaining_claims_and_locks_are_reported() -> None:
         ("a deleted clear", ""),
         ("shared: a clear a bound", ""),
         ("shared: a clear b bound", "a"),
+        ("a bound clear a", []),
     ],
 )
 def test_a_node_is_refused_if_its_allocation_ends_while_the_pod_waits(story, refused):

@@ -30,13 +30,14 @@ class Allocations:
         self._of_pod: dict[str, list[_Allocation]] = defaultdict(list)
         self._bound: set[str] = set()
         self._ended_version: dict[str, int] = {}
+        """When each pod stopped waiting."""
 
     def see_pod(self, pod: Json, there: bool) -> None:
         meta = pod["metadata"]
         name = f"{meta['namespace']}/{meta['name']}"
         if pod["spec"].get("nodeName"):
             self._bound.add(name)
-        elif not there or "deletionTimestamp" in meta:
+        if name in self._bound or not there or "deletionTimestamp" in meta:
             self._ended_version.setdefault(name, int(meta["resourceVersion"]))
 
     def see_claim(self, claim: Json, there: bool, now: float) -> None:
