@@ -23,6 +23,8 @@ from sharing_affinity.api.custom_objects import parse_metadata_slice as parse_me
 from sharing_affinity.api.errors import BadObject as BadObject
 from sharing_affinity.api.extractors import Extractor as Extractor
 from sharing_affinity.api.keys import KeyMap as KeyMap
+from sharing_affinity.api.kubernetes_version import KubernetesVersion as KubernetesVersion
+from sharing_affinity.api.kubernetes_version import parse_kubernetes_version as parse_kubernetes_version
 from sharing_affinity.api.meta import ObjectMeta as ObjectMeta
 from sharing_affinity.api.nodes import Node as Node
 from sharing_affinity.api.nodes import parse_node as parse_node

@@ -14,6 +14,7 @@ from typing import Any, Final
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.findings import Finding, fold
 from sharing_affinity.api.keys import KeyMap
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.reasons import Reason as Reason
 from sharing_affinity.api.record import Record
@@ -63,6 +64,8 @@ class Options:
     """Maximum seconds that a pod waits for the bind of a placed pod on which its own node depends."""
     ranked: bool = False
     """Give every placement its `Placed.ranking`. This searches all nodes."""
+    kubernetes_version: KubernetesVersion = DEFAULT_VERSION
+    """Allocate as the kube-scheduler of this version does."""
 
 
 @dataclass(frozen=True, slots=True)
