@@ -159,6 +159,12 @@ class Cause(Enum):
         "split it into two claims of the pod",
         Actor.OWNER,
     )
+    ALIGNED_CLAIM = (
+        "claim {claim}: a constraint ties request {managed}, which needs devices with sharing affinity, to "
+        "request {ordinary}, whose devices kube-scheduler allocates",
+        "create a SharingAffinityDriver named {driver} with an empty list of extractors",
+        Actor.ADMINISTRATOR,
+    )
     CONFLICTING_VALUES = (
         "claim {claim} sets conflicting values for sharing affinity key {key}",
         "recreate it with one value",

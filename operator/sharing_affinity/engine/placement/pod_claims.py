@@ -239,8 +239,7 @@ class ClaimReader:
                     # Ordinary pools can serve the whole claim, so kube-scheduler allocates it.
                     others.append(claim)
                     continue
-                finding = Cause.MIXED_CLAIM(claim=name, managed=fenced[0], ordinary=stock[0])
-                return Unplaced(Reason.MIXED_CLAIM, finding, claim=name)
+                return Unplaced(Reason.MIXED_CLAIM, _mixed(claim, alternatives, fenced, stock), claim=name)
             ours.append(claim)
             wanted += alternatives
         if sum(weight(config) for claim in ours for config in claim.configs) > self._state.extractions.room:
@@ -376,6 +375,20 @@ def _reach(claim: Claim, alternatives: Alternatives) -> tuple[list[str], list[st
         else:
             neither.append(name)
     return fenced, stock, neither
+
+
+def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: list[str]) -> Finding:
+    """Describe a claim that needs both allocators. Splitting it would lose a constraint across them."""
+    ways = {request.name: found for request, found in zip(claim.requests, alternatives, strict=True)}
+    for constraint in claim.constraints:
+        tied = {name.partition("/")[0] for name in constraint.requests} or ways.keys()
+        managed, ordinary = ([name for name in side if name in tied] for side in (fenced, stock))
+        if managed and ordinary:
+            driver = min(driver for way in ways[ordinary[0]] for m in way.matches for driver, _ in m.stock)
+            return Cause.ALIGNED_CLAIM(
+                claim=claim.meta.name, managed=managed[0], ordinary=ordinary[0], driver=driver
+            )
+    return Cause.MIXED_CLAIM(claim=claim.meta.name, managed=fenced[0], ordinary=stock[0])
 
 
 def _newer_class(alternatives: Alternatives) -> DeviceClass | None:

@@ -117,6 +117,30 @@ def test_an_empty_list_lets_one_claim_combine_shared_and_ordinary_devices() -> N
     assert w.restarted().locks() == w.locks()
 
 
+@pytest.mark.parametrize(
+    ("tied", "advice"),
+    [
+        ([], f"create a SharingAffinityDriver named {GPU} with an empty list"),
+        (["nic", "gpu/any"], f"create a SharingAffinityDriver named {GPU} with an empty list"),
+        (["gpu"], "split it into two claims"),
+    ],
+)
+def test_a_claim_is_not_told_to_split_across_a_constraint(tied: list[str], advice: str) -> None:
+    root = {"attributes": {"resource.kubernetes.io/pcieRoot": {"string": "pci0"}}}
+    w = world(
+        o.device_slice([o.device(fence=False, **root)]),
+        o.device_slice([{"name": "gpu0", **root}], pool="node-a-gpu", driver=GPU, nodeName="node-a"),
+        o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]),
+    )
+    both = [o.request("nic"), {"name": "gpu", "firstAvailable": [{"name": "any", "deviceClassName": "gpu"}]}]
+    aligned = [{"requests": tied, "matchAttribute": "resource.kubernetes.io/pcieRoot"}]
+    assert advice in w.refuse("job", "A", requests=both, constraints=aligned).message
+    assert w.turns() == {"job"}
+    w.show(o.affinity_driver([], GPU), o.fence_rule(GPU))
+    assert w.turns() == {"job"}
+    assert w.locks() == {"eth1": "subnet=A", "gpu0": "Locked"}
+
+
 def test_extractors_that_cannot_be_used_withhold_the_driver() -> None:
     w = world(o.affinity_driver([{"name": "k", "expression": f"object.{x}"} for x in "ab"]))
     (table,) = pools(w).values()
