@@ -25,6 +25,7 @@ from sharing_affinity.api import (
     parse_affinity_driver,
     parse_metadata_slice,
 )
+from sharing_affinity.api.cost_advice import cost_advice
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +102,7 @@ def _extractors(found: MetadataSlice | AffinityDriver, environment: Environment)
             bound = "has no bound" if estimate >= 2**60 else f"is {estimate}"
             detail = (
                 f"too complex, exceeds cost limit: the estimated cost {bound}, the budget of a pool is "
-                f"{names.POOL_COST_BUDGET}"
+                f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}"
             )
             yield Finding(path, "Forbidden", None, detail)
 

@@ -76,6 +76,13 @@ def test_an_unbounded_estimate_is_reported_once() -> None:
     assert "spec.sharingAffinity[0].expression: Forbidden: too complex, exceeds cost limit" in found
 
 
+def test_an_optional_number_is_refused_with_a_form_that_is_admitted() -> None:
+    (found,) = said(raw("a", {"vlan": "string(parameters.?vlan.orValue(0))"}))
+    advised = found.partition("so write: ")[2]
+    assert advised == "string(parameters.?vlan.hasValue() ? parameters.vlan : 0)"
+    assert said(raw("a", {"vlan": advised})) == []
+
+
 def test_only_a_change_of_spec_is_checked() -> None:
     bad = raw("a", {"k": "nonsense("})
     relabelled = {**bad, "metadata": {**bad["metadata"], "finalizers": []}}

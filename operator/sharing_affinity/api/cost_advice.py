@@ -1,0 +1,46 @@
+"""What to write instead of extractors whose estimated cost is over the budget.
+
+CEL knows the largest size of a field of the config, but loses it in ``orValue()``. A function that reads the
+result, such as ``string()``, then has no bound. A condition with ``hasValue()`` gives the same value and
+keeps the size. The advice is that rewrite, made on the text.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+_MAX_SHOWN: Final = 300
+"""Characters of a rewritten expression that a message repeats."""
+_MANUAL: Final = "docs/cel.md says what to write instead"
+_EXAMPLE: Final = "string(parameters.?vlan.hasValue() ? parameters.vlan : 0)"
+_OR_VALUE: Final = re.compile(
+    r"""(?P<before>\bstring\(\s*|\+\s*)?
+    (?<![\w.?])(?P<field>[A-Za-z_]\w*(?:\.\??\w+|\[\d+\])+)
+    \s*\.orValue\(\s*(?P<otherwise>[-\w.]+|"[^"\\]*"|'[^'\\]*')\s*\)
+    (?=\s*(?P<after>[.+)]?))""",
+    re.VERBOSE,
+)
+_OPTIONAL: Final = re.compile(r"\.(orValue|value|optMap)\(")
+
+
+def cost_advice(*expressions: str) -> str:
+    """Say how to lower the cost of these expressions, as the last clause of a message."""
+    for expression in expressions:
+        rewritten = _OR_VALUE.sub(_as_condition, expression)
+        if rewritten != expression and len(rewritten) <= _MAX_SHOWN:
+            one_line = re.sub(r"\s*\n\s*", " ", rewritten.strip())
+            return f"the result of orValue() has no known size, so write: {one_line}"
+    if any(map(_OPTIONAL.search, expressions)):
+        return f"{_MANUAL}; read an optional field as in {_EXAMPLE}"
+    return _MANUAL
+
+
+def _as_condition(found: re.Match[str]) -> str:
+    """Rewrite one ``orValue()`` if a function or an operator reads its result."""
+    before, after, field = found["before"] or "", found["after"], found["field"]
+    if "?" not in field or not (before or after in (".", "+")):
+        return found[0]
+    condition = f"{field}.hasValue() ? {field.replace('?', '')} : {found['otherwise']}"
+    is_whole_argument = before.startswith("string") and after == ")"
+    return before + (condition if is_whole_argument else f"({condition})")

@@ -1,0 +1,70 @@
+"""The expression that a refusal for cost advises is admitted, and gives the values of the refused one."""
+
+import pytest
+
+from kubernetes_cel import from_json
+from sharing_affinity import extraction
+from sharing_affinity.api import names
+from sharing_affinity.api.cost_advice import cost_advice
+
+ENVIRONMENT = extraction.environment()
+CONFIGS = [
+    {},
+    {"link": {}},
+    {"link": None},
+    {"vlan": 0, "trust": False, "link": {"vlan": 0}, "a": "", "ports": [{}]},
+    {"vlan": 7, "trust": True, "link": {"vlan": 7.5}, "a": "X", "b": "y", "ports": [{"mtu": 9000}]},
+]
+
+
+def estimate(expression):
+    return ENVIRONMENT.compile(expression, "string").estimate.max
+
+
+def values(expression):
+    program = ENVIRONMENT.compile(expression, "string")
+    return [program.run(dict.fromkeys(extraction.VARIABLES, from_json(one))).value for one in CONFIGS]
+
+
+@pytest.mark.parametrize(
+    "refused",
+    [
+        "string(parameters.?vlan.orValue(0))",
+        "string(parameters.?link.?vlan.orValue(1))",
+        "string( object.link.?vlan.orValue( -1 ) )",
+        "string(parameters.?trust.orValue(false))",
+        'string(parameters.?vlan.orValue(""))',
+        "string(parameters.ports[0].?mtu.orValue(1500))",
+        "parameters.?a.orValue('Z').lowerAscii()",
+        'parameters.?a.orValue("")\n  + "/" + parameters.?b.orValue("none")',
+        'parameters.?trust.orValue(false) ? "vlan-" + string(parameters.?vlan.orValue(0)) : ""',
+    ],
+)
+def test_the_advised_expression_is_admitted_and_equivalent(refused):
+    advised = cost_advice("parameters.subnet", refused).partition("so write: ")[2]
+
+    assert estimate(advised) <= names.POOL_COST_BUDGET < estimate(refused)
+    assert values(advised) == values(refused)
+    assert any(values(advised))
+    assert "\n" not in advised
+
+
+@pytest.mark.parametrize(
+    "refused",
+    [
+        'parameters.?vlan.optMap(v, string(v)).orValue("")',
+        "string(parameters.?vlan.orValue(parameters.?link.?vlan.orValue(0)))",
+        " + ".join(["string(parameters.?vlan.orValue(0))"] * 20),
+    ],
+    ids=["optMap", "nested", "long"],
+)
+def test_other_optional_fields_get_an_example_that_is_admitted(refused):
+    example = cost_advice(refused).partition(" as in ")[2]
+
+    assert estimate(example) <= names.POOL_COST_BUDGET < estimate(refused)
+
+
+def test_other_causes_are_left_to_the_manual():
+    assert cost_advice("parameters.list.sort()[0]") == "docs/cel.md says what to write instead"
+    harmless = 'parameters.?a.orValue("") == "x" ? parameters.list.sort()[0] : ""'
+    assert "so write" not in cost_advice(harmless)
