@@ -77,9 +77,9 @@ def test_an_unbounded_estimate_is_reported_once() -> None:
 
 
 def test_an_optional_number_is_refused_with_a_form_that_is_admitted() -> None:
-    (found,) = said(raw("a", {"vlan": "string(parameters.?vlan.orValue(0))"}))
+    (found,) = said(raw("a", {"vlan": "string(object.?vlan.orValue(0))"}))
     advised = found.partition("so write: ")[2]
-    assert advised == "string(parameters.?vlan.hasValue() ? parameters.vlan : 0)"
+    assert advised == "string(object.?vlan.hasValue() ? object.vlan : 0)"
     assert said(raw("a", {"vlan": advised})) == []
 
 
