@@ -66,8 +66,8 @@ test: bootstrap ## the tests that need no Go, Docker or root; with STAGES= or CL
 test-all: bootstrap ## all tests this host can run; STAGES= and ARGS= narrow it
 	@exec "$(PY)" -m tools.run_tests --stages "$(STAGES)" -- $(ARGS)
 
-test-long: bootstrap ## the tests that are too slow for make test-all
-	@exec "$(PY)" -m tools.run_tests --stages "$(or $(STAGES),long)" -- $(ARGS)
+test-long: bootstrap ## the tests that are too slow for make test-all; STAGES=1.38 runs only those of Kubernetes 1.38
+	@exec "$(PY)" -m tools.run_tests --stages "$(or $(STAGES),long 1.38)" -- $(ARGS)
 
 ci: bootstrap ## lint and make test-all with the strictness of CI
 	@exec env CI=true "$(PY)" -m tools.run_tests --lint --stages "$(STAGES)" -- $(ARGS)

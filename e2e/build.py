@@ -11,8 +11,11 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from e2e import paths, recipe, toolchain, versions
@@ -32,6 +35,8 @@ def output_dir(component: Component) -> Path:
     digest.update(json.dumps([component.stamps, component.rename]).encode())
     if component.tags:
         digest.update(json.dumps(component.tags).encode())
+    if component.moved:
+        digest.update(json.dumps(component.moved).encode())
     digest.update("".join(recipe.compiler_flags()).encode())
     name = f"{component.name}-{component.version}-{versions.go_architecture()}-{digest.hexdigest()[:12]}"
     return paths.cache_dir() / "bin" / name
@@ -51,12 +56,27 @@ def ensure(*components: Component) -> list[Path]:
             lock = component.name if component.sources else "build"
             with exclusive(paths.cache_dir() / f"{lock}.lock", "another build is running"):
                 if not is_built(component):
-                    _build(component)
+                    with _assembled(component) as assembled:
+                        _build(assembled, output_dir(component))
     return [output_dir(component) for component in components]
 
 
-def _build(component: Component) -> None:
-    target = output_dir(component)
+@contextmanager
+def _assembled(component: Component) -> Iterator[Component]:
+    """Copy sources whose imports have moved into one folder with their pins, and correct the imports."""
+    if not component.moved:
+        yield component
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        for name in ("go.mod", *component.sources):
+            text = (component.module / name).read_text()
+            for old, new in component.moved:
+                text = text.replace(f'"{old}/', f'"{new}/')
+            Path(folder, Path(name).name).write_text(text)
+        yield replace(component, module=Path(folder))
+
+
+def _build(component: Component, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
     for stale in target.parent.glob(
         f"{target.name}.partial-*"
@@ -65,7 +85,7 @@ def _build(component: Component) -> None:
     partial = target.with_name(f"{target.name}.partial-{os.getpid()}")
     partial.mkdir()
     try:
-        go = toolchain.find_go()
+        go = toolchain.find_go(component.module)
         environment = toolchain.environment(go)
         packages = _tools(go, component, environment)
         title = f"{component.name} {component.version}"

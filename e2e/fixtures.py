@@ -3,7 +3,8 @@
 Clusters of a session are called `pytest-<pid>` so that sessions run side by side; those of sessions
 that were killed are taken down by the next one. `E2E_ATTACH=NAME` uses a running cluster instead
 (`python -m e2e up --name NAME`), which saves seconds per run while developing; it is left running, with the
-tests' namespaces deleted. `CLUSTER=kind` takes the nodes from kind.
+tests' namespaces deleted. `CLUSTER=kind` takes the nodes from kind, and `E2E_KUBERNETES=1.38` chooses
+the version.
 """
 
 import os
@@ -110,6 +111,12 @@ def control_plane_1_36(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 
 
 @pytest.fixture(scope="session")
+def control_plane_1_38(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """Like `control_plane`, of Kubernetes 1.38; never an attached cluster. Its tests are long tests."""
+    yield from _started(request, Options(name=f"pytest-new-{os.getpid()}", kubernetes="1.38", nodes=0))
+
+
+@pytest.fixture(scope="session")
 def two_nodes(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A cluster with two real nodes, the custom resources and the test image. The names of the nodes depend
     on the backend, so use their position in `Cluster.nodes()`.
@@ -127,10 +134,9 @@ def two_nodes(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 @pytest.fixture
 def namespace(request: pytest.FixtureRequest) -> Iterator[str]:
     """A fresh namespace on the cluster that the test uses; deleted afterwards."""
-    chosen = next(
-        (name for name in ("two_nodes", "control_plane_1_36") if name in request.fixturenames), None
-    )
-    cluster: Cluster = request.getfixturevalue(chosen or "control_plane")
+    others = ("two_nodes", "control_plane_1_36", "control_plane_1_38")
+    chosen = next((name for name in others if name in request.fixturenames), "control_plane")
+    cluster: Cluster = request.getfixturevalue(chosen)
     name = f"t-{uuid.uuid4().hex[:8]}"
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
     try:

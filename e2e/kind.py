@@ -97,7 +97,12 @@ def kind_name(name: str) -> str:
 
 def node_image(minor: str) -> str:
     """The node image that kind's release lists for this version; `E2E_KIND_IMAGE` names another."""
-    return os.environ.get("E2E_KIND_IMAGE") or versions.KIND_IMAGES[minor]
+    if image := os.environ.get("E2E_KIND_IMAGE") or versions.KIND_IMAGES.get(minor):
+        return image
+    raise ClusterError(
+        f"kind {versions.KIND.version} has no node image of Kubernetes {minor}. "
+        "Name one in E2E_KIND_IMAGE, or use the backend local"
+    )
 
 
 class KindBackend(CurrentBackend):

@@ -17,6 +17,7 @@ LEFT_OUT = {
     "e2e": "needs nodes, so root or Docker; make test-all",
     "faults": "needs a compiled Kubernetes; make test-all",
     "long": "too slow for every change; make test-long",
+    "1.38": "needs a second Go and a second Kubernetes; make test-long",
 }
 
 
@@ -33,6 +34,13 @@ def add(path: Path, stage: str, name: str, outcome: str) -> None:
     """Record a result that does not come from pytest."""
     with path.open("a") as file:
         file.write(json.dumps({"id": name, "stage": stage, "outcome": outcome, "reason": ""}) + "\n")
+
+
+def move(path: Path, stage: str) -> None:
+    """Count the results in `path` for a stage that repeats others, apart from the first run of each test."""
+    lines = [json.loads(line) for line in path.read_text().splitlines()]
+    moved = [{**line, "id": f"{line['id']} ({stage})", "stage": stage} for line in lines]
+    path.write_text("".join(json.dumps(line) + "\n" for line in moved))
 
 
 def read(files: Iterable[Path]) -> dict[str, Result]:

@@ -1,7 +1,7 @@
 """Run the linters and the stages of the tests, and count their results in one last line.
 
 pytest selects, distributes and times the tests (tests/harness/stages.py). The stage `unit` runs first. Then
-the programs of the other stages are built, and those stages run side by side.
+the programs of the other stages are built, and those stages run side by side. Long tests come last.
 """
 
 from __future__ import annotations
@@ -15,12 +15,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from e2e import interrupts
+from e2e import interrupts, versions
 from tools import results
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / ".cache" / "results"
 STAGES = ("unit", "differential", "integration", "e2e", "faults")
+#: A long stage, which repeats these stages with the newest Kubernetes.
+NEWEST, REPEATED = versions.NEWEST_MINOR, ("differential", "integration", "e2e")
+LONG = ("long", NEWEST)
 #: One for each stage with a cluster. These tests mostly wait, so two cores are enough.
 CLUSTER_WORKERS = 3
 #: Seconds for one test, and for a whole command. A long test may take as long as a command.
@@ -84,14 +87,25 @@ def run(stages: Sequence[str], arguments: Sequence[str]) -> Path:
     """Run these stages in one pytest session. Returns the file with the results."""
     path = fresh("-".join(stages))
     print(f"\n=== {', '.join(stages)}", flush=True)
-    if "unit" not in stages and python("-m", "harness.programs", *stages, PYTHONPATH="tests"):
+    if NEWEST in stages:
+        session(REPEATED, arguments, path, E2E_KUBERNETES=NEWEST)
+        results.move(path, NEWEST)
+    else:
+        session(stages, arguments, path)
+    return path
+
+
+def session(stages: Sequence[str], arguments: Sequence[str], path: Path, **variables: str) -> None:
+    """Build the programs of these stages, run their tests, and append the results to `path`."""
+    if "unit" not in stages and python("-m", "harness.programs", *stages, PYTHONPATH="tests", **variables):
         results.add(path, "build", f"the programs for {', '.join(stages)}", "failed")
-        return path
+        return
     options = ["-q", f"--stages={','.join(stages)}", f"--results={path}"]
     options += [f"--timeout={COMMAND_TIMEOUT if 'long' in stages else TEST_TIMEOUT}"]
     options += ["-n", workers(stages, arguments), "--maxprocesses=8", "--max-worker-restart=0"]
+    options += ["--dist=loadgroup", "--no-loadscope-reorder"]
     try:
-        code = python("-m", "pytest", *options, "--dist=loadgroup", "--no-loadscope-reorder", *arguments)
+        code = python("-m", "pytest", *options, *arguments, **variables)
     finally:
         if "unit" not in stages:  # pytest-xdist kills an interrupted worker after ten seconds
             with interrupts.uninterrupted():
@@ -104,22 +118,21 @@ def run(stages: Sequence[str], arguments: Sequence[str]) -> Path:
     elif code in (0, 5) and not arguments:
         for stage in set(stages) - {test.stage for test in tests}:
             results.add(path, stage, f"{stage}: no tests", "failed")
-    return path
 
 
 def pick(names: str) -> list[str]:
-    """The stages named in `names` (blanks or commas between them); all but `long` when empty."""
+    """The stages named in `names` (blanks or commas between them); all but the long ones when empty."""
     if names.strip() == "none":
         return []
     wanted = names.replace(",", " ").split()
-    if unknown := [name for name in wanted if name not in (*STAGES, "long")]:
-        raise SystemExit(f"no such stage: {' '.join(unknown)}; there are {' '.join(STAGES)} long")
+    if unknown := [name for name in wanted if name not in (*STAGES, *LONG)]:
+        raise SystemExit(f"no such stage: {' '.join(unknown)}; there are {' '.join(STAGES + LONG)}")
     return wanted or list(STAGES)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tools.run_tests", description=__doc__.splitlines()[0])
-    parser.add_argument("--stages", default="", help=f"which, of {' '.join(STAGES)} long")
+    parser.add_argument("--stages", default="", help=f"which, of {' '.join(STAGES + LONG)}")
     parser.add_argument("--lint", action="store_true", help="first ruff, mypy and import-linter")
     parser.add_argument("--summary", action="store_true", help="run nothing; count all of .cache/results")
     parser.add_argument("arguments", nargs="*", metavar="-- ARGS", help="passed on to pytest")
@@ -131,8 +144,8 @@ def main() -> int:
             files = sorted(RESULTS.glob("*.jsonl"), key=lambda path: path.stat().st_mtime)
         else:
             files = [lint()] if options.lint else []
-            for session in (STAGES[:1], STAGES[1:], ("long",)):
-                if chosen := [stage for stage in session if stage in stages]:
+            for together in (STAGES[:1], STAGES[1:], LONG[:1], LONG[1:]):
+                if chosen := [stage for stage in together if stage in stages]:
                     files.append(run(chosen, options.arguments))
     except KeyboardInterrupt:
         print("\ninterrupted")

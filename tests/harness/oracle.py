@@ -17,11 +17,25 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import IO, Any
 
-from e2e import build, toolchain
+from e2e import build, toolchain, versions
 from e2e.versions import Component
 
 SOURCES = Path(__file__).resolve().parent.parent / "oracle"
-PROGRAM = Component("oracle", SOURCES, "1", sources=("go.sum", *sorted(p.name for p in SOURCES.glob("*.go"))))
+FILES = sorted(path.name for path in SOURCES.glob("*.go"))
+#: The same sources, with the libraries of each version of Kubernetes. Only release.go differs.
+PROGRAMS = {
+    "1.37": Component("oracle", SOURCES, "1", sources=("go.sum", *FILES)),
+    "1.38": Component(
+        "oracle-1.38",
+        SOURCES / "1.38",
+        "1",
+        sources=("go.sum", *(name if name == "release.go" else f"../{name}" for name in FILES)),
+        moved=(("github.com/google/cel-go", "cel.dev/cel-go"),),
+    ),
+}
+#: The version that the differential tests compare with.
+MINOR = versions.DEFAULT_MINOR if versions.DEFAULT_MINOR in PROGRAMS else "1.37"
+PROGRAM = PROGRAMS[MINOR]
 ANSWER_TIMEOUT_S = 60.0
 
 
@@ -31,10 +45,10 @@ class OracleError(Exception):
 
 def module_directory(module: str) -> Path:
     """Where the module cache holds the sources of ``module`` (one of the oracle's own pins)."""
-    go = toolchain.find_go()
+    go = toolchain.find_go(PROGRAM.module)
     done = subprocess.run(
         [go, "mod", "download", "-json", module],
-        cwd=SOURCES,
+        cwd=PROGRAM.module,
         env=toolchain.environment(go),
         capture_output=True,
         text=True,
@@ -54,10 +68,12 @@ class Oracle:
     raises ``OracleError``.
     """
 
-    def __init__(self, subcommand: str, *, answer_timeout_s: float = ANSWER_TIMEOUT_S) -> None:
+    def __init__(
+        self, subcommand: str, *, kubernetes: str = MINOR, answer_timeout_s: float = ANSWER_TIMEOUT_S
+    ) -> None:
         self._timeout = answer_timeout_s
         self._next_id = 0
-        (folder,) = build.ensure(PROGRAM)
+        (folder,) = build.ensure(PROGRAMS[kubernetes])
         command = [folder / "oracle", subcommand]
         pipe = subprocess.PIPE
         self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe)

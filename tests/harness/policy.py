@@ -24,6 +24,7 @@ FOLDERS = ("integration", "e2e", "faults", "differential", "long")
 FIXTURES = {
     "control_plane": "integration",
     "control_plane_1_36": "integration",
+    "control_plane_1_38": "long",
     "own_control_plane": "integration",
     "two_nodes": "e2e",
 }

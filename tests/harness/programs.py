@@ -22,8 +22,11 @@ def prepare(stages: set[str]) -> None:
     nodes = "e2e" in stages and probes.no_nodes() is None
     local_nodes = nodes and backends.of_tests() == "local"  # the nodes of kind come as an image
     if local_nodes or stages & {"integration", "faults", "long"}:
-        release = "all" if "integration" in stages else versions.DEFAULT_MINOR
-        subprocess.run([sys.executable, "-m", "e2e", "build", f"--kubernetes={release}"], check=True)
+        subprocess.run([sys.executable, "-m", "e2e", "build"], check=True)
+    if "integration" in stages:
+        build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
+    if "long" in stages:
+        build.ensure(versions.kubernetes(versions.NEWEST_MINOR))
     if local_nodes or "integration" in stages:
         helm.program()
     if "faults" in stages:

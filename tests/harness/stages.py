@@ -16,7 +16,7 @@ from harness.policy import reason_of
 
 #: A test belongs to the first of these stages whose marker it has, else to `unit`.
 MARKED = ("long", "faults", "e2e", "differential", "integration")
-SHARED_CLUSTERS = ("control_plane", "control_plane_1_36")
+SHARED_CLUSTERS = ("control_plane", "control_plane_1_36", "control_plane_1_38")
 #: The groups with a shared cluster are the longest, so they start first.
 LONGEST = ("e2e", "integration", "faults")
 

@@ -293,20 +293,15 @@ func (c *capture) ContextEval(ctx context.Context, input any) (ref.Val, *cel.Eva
 
 func deviceRunner(request *celRequest, program cel.Program, env *cel.Env) (func() outcome, error) {
 	var device struct {
-		Driver                   string                                                    `json:"driver"`
-		AllowMultipleAllocations *bool                                                     `json:"allowMultipleAllocations"`
-		Attributes               map[resourceapi.QualifiedName]resourceapi.DeviceAttribute `json:"attributes"`
-		Capacity                 map[resourceapi.QualifiedName]resourceapi.DeviceCapacity  `json:"capacity"`
+		resourceapi.Device
+		Driver string `json:"driver"`
 	}
 	if len(request.Object) > 0 {
 		if err := json.Unmarshal(request.Object, &device); err != nil {
 			return nil, fmt.Errorf("object: %w", err)
 		}
 	}
-	input := dracel.Device{
-		Driver: device.Driver, AllowMultipleAllocations: device.AllowMultipleAllocations,
-		Attributes: device.Attributes, Capacity: device.Capacity,
-	}
+	input := selectorInput(device.Driver, device.Device)
 	frame := deviceCompile("true", dracel.Options{})
 	return func() outcome {
 		captured := &capture{Program: program}

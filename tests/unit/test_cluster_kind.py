@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e import kind, kindprogram, versions
+from e2e import kind, kindprogram
 from e2e.errors import ClusterError
 from e2e.options import Options
 
@@ -29,11 +29,13 @@ def test_gates_are_only_needed_on_1_36() -> None:
     assert gates in patch["scheduler"]["extraArgs"]
 
 
-def test_every_version_has_a_node_image_by_digest(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_images_are_named_by_digest(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("E2E_KIND_IMAGE", raising=False)
-    for minor in versions.KUBERNETES:
+    for minor in ("1.36", "1.37"):
         assert kind.node_image(minor).startswith(f"kindest/node:v{minor}.")
         assert "@sha256:" in kind.node_image(minor)
+    with pytest.raises(ClusterError, match=r"no node image of Kubernetes 1\.38.*E2E_KIND_IMAGE"):
+        kind.node_image("1.38")
     monkeypatch.setenv("E2E_KIND_IMAGE", "node:mine")
     assert kind.node_image("1.37") == "node:mine"
 

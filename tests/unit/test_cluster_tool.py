@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from harness import probes, programs
 
 from e2e import (
     backends,
@@ -28,8 +29,10 @@ from e2e import (
     current,
     debian,
     forecast,
+    helm,
     hostprograms,
     images,
+    interrupts,
     kind,
     local,
     namespaces,
@@ -40,8 +43,10 @@ from e2e import (
     probe,
     processes,
     recipe,
+    toolchain,
     versions,
 )
+from e2e.__main__ import main
 from e2e.cluster import wait_for
 from e2e.controlplane import ControlPlane, Ports
 from e2e.errors import ClusterError
@@ -171,8 +176,33 @@ def test_the_forecast_needs_no_packages(tmp_path):
     assert "minutes" in said
 
 
-def test_go_of_the_strictest_module_is_needed() -> None:
-    assert versions.go_needed() >= (1, 26, 8)
+def test_only_kubernetes_1_38_needs_a_second_go(monkeypatch, tmp_path):
+    go = tmp_path / "go"
+    go.write_text("#!/bin/sh\necho go1.26.8\n")
+    go.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(toolchain, "_wheel", lambda needed: f"wheel for {needed}")
+    modules = [path.parent for folder in ("e2e", "tests") for path in (ROOT / folder).rglob("go.mod")]
+    chosen = {str(module.relative_to(ROOT)): toolchain.find_go(module) for module in modules}
+    assert chosen["e2e/go/k8s-1.37"] == chosen["tests/oracle"] == go
+    assert {module: other for module, other in chosen.items() if other != go} == {
+        "e2e/go/k8s-1.38": "wheel for 1.27.0",
+        "tests/oracle/1.38": "wheel for 1.27.0",
+    }
+
+
+def test_the_stages_of_ci_build_nothing_of_kubernetes_1_38(monkeypatch):
+    built = []
+    monkeypatch.setattr(build, "ensure", lambda *components: built.extend(components) or [])
+    monkeypatch.setattr(subprocess, "run", lambda command, check: main(command[3:]))
+    for name in ("no_go", "no_control_plane"):
+        monkeypatch.setattr(probes, name, lambda: None)
+    monkeypatch.setattr(probe, "missing", list)
+    monkeypatch.setattr(helm, "program", lambda: None)
+    monkeypatch.setattr(interrupts, "end_in_order", lambda: None)
+    programs.prepare({"differential", "integration", "faults"})
+    assert {"kubernetes-1.36", "kubernetes-1.37", "oracle", "cni"} <= {one.name for one in built}
+    assert max(versions.go_needed(one.module) for one in built) < (1, 27)
 
 
 def test_unknown_kubernetes_names_the_known() -> None:

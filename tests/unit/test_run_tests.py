@@ -63,6 +63,31 @@ def test_a_stage_counts_what_pytest_did(tree: Path) -> None:
     assert tests["tests/test_it.py::test_c"] == Result("unit", "skipped", "[nodes] needs nodes")
 
 
+def test_the_stage_1_38_repeats_stages_and_is_counted_apart(tree, monkeypatch):
+    write(
+        tree,
+        "import os\n"
+        "@pytest.mark.integration\ndef test_a(): assert os.environ.get('E2E_KUBERNETES') != '1.38'\n"
+        "@pytest.mark.faults\ndef test_b(): pass\n",
+    )
+    monkeypatch.setenv("PYTHONPATH", f"{TESTS}:{TESTS.parent}")  # for the probes
+    python, built = run_tests.python, []
+
+    def without_builds(*arguments, **variables):
+        if "harness.programs" in arguments:
+            built.append(variables.get("E2E_KUBERNETES"))
+        return python(*arguments, **variables) if "pytest" in arguments else 0
+
+    monkeypatch.setattr(run_tests, "python", without_builds)
+    monkeypatch.delenv("E2E_KUBERNETES", raising=False)
+    tests = results.read([run_tests.run([stage], ["-n0"]) for stage in ("integration", "1.38")])
+    assert {name: (test.stage, test.outcome) for name, test in tests.items()} == {
+        "tests/test_it.py::test_a": ("integration", "passed"),
+        "tests/test_it.py::test_a (1.38)": ("1.38", "failed"),
+    }
+    assert built == [None, "1.38"]
+
+
 def test_workers_refuse_an_undeclared_skip(tree):
     write(tree, "def test_a(): pytest.skip('no time')\n")
     assert failed(run()) == ["tests/test_it.py::test_a"]
