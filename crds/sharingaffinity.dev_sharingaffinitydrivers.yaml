@@ -68,11 +68,19 @@ spec:
               type: object
               required: [sharingAffinity]
               properties:
+                configPrecedence:
+                  description: |-
+                    Last: each extractor reads only the last configuration of its group and kind, where those of the
+                    claim follow those of the DeviceClass. If it gives no value, the key gets its default, never an
+                    earlier value. Unset: the claim wins over the DeviceClass key by key, and two values in one of
+                    them are an error.
+                  type: string
+                  enum: [Last]
                 sharingAffinity:
                   description: |-
-                    The affinity keys of all pools of the driver. A claim must supply every one of them. With an empty
-                    list the operator allocates the devices without keys, so that one claim can combine them with
-                    devices that have some.
+                    The affinity keys of all pools of the driver. A claim must supply every one that has no default.
+                    With an empty list the operator allocates the devices without keys, so that one claim can combine
+                    them with devices that have some.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [name]
@@ -112,6 +120,13 @@ spec:
                         x-kubernetes-validations:
                           - rule: bytes(self).size() <= 10240
                             message: an expression has at most 10240 bytes of UTF-8
+                      default:
+                        description: |-
+                          The value of the key if no configuration gives one: the setting that the driver then uses.
+                          Unset: such a claim gets no device of the driver.
+                        type: string
+                        minLength: 1
+                        maxLength: 1024
             status:
               description: What the operator found.
               type: object

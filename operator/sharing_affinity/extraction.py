@@ -13,13 +13,17 @@ the slice author's error and ends it. So is an expression that does not compile,
 there. Two different values for one key (of the same rank) are the claim author's error. A key without a value
 fails strict gating.
 
+A SharingAffinityDriver can change two of these rules. With ``default``, a key without a value gets that one.
+With ``configPrecedence: Last``, an extractor reads only the last config of its API group and kind, where the
+claim's configs follow those of the DeviceClass. Earlier configs give neither values nor errors.
+
 An expression reads the config as ``parameters``, upstream's name for it, or as ``object``, the KEP's.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -131,12 +135,16 @@ class Evaluator(Protocol):
 @dataclass(frozen=True, slots=True)
 class Evaluation:
     """What one extractor made of one config: a string, or an error with its kind. ``cost`` is what was
-    spent."""
+    spent. ``applies``: the config is of the extractor's API group and kind."""
 
     value: str | None
     error_kind: str = ""
     error: str = ""
     cost: int = 0
+    applies: bool = True
+
+
+NOT_READ: Final = Evaluation("", applies=False)
 
 
 def environment(memory: Memory | None = None) -> Environment:
@@ -201,7 +209,7 @@ class CelEvaluator:
         if not isinstance(parameters, dict):
             return Evaluation(None, "runtime", "the parameters of a config are not a JSON object")
         if not extractor.reads(parameters):
-            return Evaluation("")
+            return NOT_READ
         outcome = program.run(dict.fromkeys(VARIABLES, parameters), cost_limit=names.POOL_COST_BUDGET)
         if outcome.error is not None:
             return Evaluation(None, outcome.error.kind, cut(str(outcome.error), _MESSAGE), outcome.cost)
@@ -225,9 +233,9 @@ def extract(
 ) -> Extraction:
     """Run ``extractors`` over ``configs`` (already in scope) and merge.
 
-    The outcome does not depend on the order of extractors or configs; errors of the slice come before errors
-    of the claim, and those before strict gating. All evaluations together may cost
-    :data:`sharing_affinity.api.names.POOL_COST_BUDGET`.
+    The outcome does not depend on the order of extractors, nor, without ``last_only``, on that of configs.
+    Errors of the slice come before errors of the claim, and those before strict gating. All evaluations
+    together may cost :data:`sharing_affinity.api.names.POOL_COST_BUDGET`.
     """
     slice_errors: list[tuple[str, str, str]] = []
     claim_errors: list[ClaimError] = []
@@ -236,8 +244,7 @@ def extract(
     cost = 0
     for extractor in sorted(extractors, key=lambda e: e.name):
         values: dict[str, set[str]] = {FROM_CLAIM: set(), FROM_CLASS: set()}
-        for config in configs or (NO_CONFIG,):
-            evaluation = evaluator.evaluate(extractor, config)
+        for config, evaluation in _evaluations(extractor, configs or (NO_CONFIG,), evaluator):
             cost += evaluation.cost
             if cost > names.POOL_COST_BUDGET:
                 problem = f"reading the configs of the request costs more than {names.POOL_COST_BUDGET}"
@@ -250,8 +257,8 @@ def extract(
         chosen = sorted(values[FROM_CLAIM] or values[FROM_CLASS])
         if len(chosen) > 1:
             claim_errors.append(ClaimError(extractor.name, (chosen[0], chosen[1])))
-        elif chosen:
-            keys[extractor.name] = chosen[0]
+        elif chosen or extractor.default:
+            keys[extractor.name] = chosen[0] if chosen else extractor.default
         else:
             missing.append(extractor.name)
     if slice_errors:
@@ -261,6 +268,19 @@ def extract(
     if missing:
         return Unsatisfied(tuple(missing))
     return Extracted(key_map(keys))
+
+
+def _evaluations(
+    extractor: Extractor, configs: Sequence[DeviceConfig], evaluator: Evaluator
+) -> Iterator[tuple[DeviceConfig, Evaluation]]:
+    """Evaluate the configs that count for an extractor."""
+    if extractor.last_only:
+        configs = sorted(configs, key=lambda config: config.source == FROM_CLAIM)[::-1]
+    for config in configs:
+        evaluation = evaluator.evaluate(extractor, config)
+        yield config, evaluation
+        if extractor.last_only and evaluation.applies:
+            return
 
 
 def holder_keys(extraction: Extraction, recorded: KeyMap | None) -> Extraction | KeysChanged:

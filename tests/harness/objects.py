@@ -262,13 +262,13 @@ def allocated(
     }
 
 
-def affinity_driver(extractors: Sequence[JSON] = (SUBNET,), driver: str = DRIVER) -> JSON:
+def affinity_driver(extractors: Sequence[JSON] = (SUBNET,), driver: str = DRIVER, **spec: Any) -> JSON:
     """The object that declares extractors for a driver that publishes none."""
     return {
         "apiVersion": "sharingaffinity.dev/v1alpha1",
         "kind": "SharingAffinityDriver",
         "metadata": meta(driver),
-        "spec": {"sharingAffinity": list(extractors)},
+        "spec": {"sharingAffinity": list(extractors), **spec},
     }
 
 

@@ -298,13 +298,13 @@ class Site:
             self._delete(path)
             self._slices.remove(path)
 
-    def declare(self, *extractors: Json) -> None:
+    def declare(self, *extractors: Json, **spec: Any) -> None:
         """Create the SharingAffinityDriver of the site's driver."""
         body = {
             "apiVersion": "sharingaffinity.dev/v1alpha1",
             "kind": "SharingAffinityDriver",
             "metadata": {"name": self.driver},
-            "spec": {"sharingAffinity": list(extractors)},
+            "spec": {"sharingAffinity": list(extractors), **spec},
         }
         self.create_cluster("/apis/sharingaffinity.dev/v1alpha1/sharingaffinitydrivers", body)
 

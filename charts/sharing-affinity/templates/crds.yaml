@@ -59,11 +59,20 @@ spec:
             type: object
           spec:
             properties:
+              configPrecedence:
+                description: |-
+                  Last: each extractor reads only the last configuration of its group and kind, where those of the
+                  claim follow those of the DeviceClass. If it gives no value, the key gets its default, never an
+                  earlier value. Unset: the claim wins over the DeviceClass key by key, and two values in one of
+                  them are an error.
+                enum:
+                - Last
+                type: string
               sharingAffinity:
                 description: |-
-                  The affinity keys of all pools of the driver. A claim must supply every one of them. With an empty
-                  list the operator allocates the devices without keys, so that one claim can combine them with
-                  devices that have some.
+                  The affinity keys of all pools of the driver. A claim must supply every one that has no default.
+                  With an empty list the operator allocates the devices without keys, so that one claim can combine
+                  them with devices that have some.
                 items:
                   properties:
                     apiGroup:
@@ -73,6 +82,13 @@ spec:
                       maxLength: 253
                       minLength: 1
                       pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$
+                      type: string
+                    default:
+                      description: |-
+                        The value of the key if no configuration gives one: the setting that the driver then uses.
+                        Unset: such a claim gets no device of the driver.
+                      maxLength: 1024
+                      minLength: 1
                       type: string
                     expression:
                       description: |-

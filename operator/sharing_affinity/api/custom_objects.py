@@ -6,7 +6,7 @@ import sys
 from dataclasses import dataclass
 
 from sharing_affinity.api import names
-from sharing_affinity.api.extractors import Extractor, read_extractors
+from sharing_affinity.api.extractors import PRECEDENCE, Extractor, read_driver_extractors, read_extractors
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
 
@@ -56,10 +56,10 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
     """A SharingAffinityDriver. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, names.DRIVER_KIND)
     spec = root.obj("spec")
-    unsupported = [*spec.unknown("sharingAffinity")]
+    unsupported = [*spec.unknown("sharingAffinity", PRECEDENCE)]
     return AffinityDriver(
         meta=read_meta(root),
         generation=root.obj("metadata").integer("generation"),
-        extractors=read_extractors(spec, unsupported),
+        extractors=read_driver_extractors(spec, unsupported),
         unsupported=tuple(unsupported),
     )

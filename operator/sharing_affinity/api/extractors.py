@@ -4,6 +4,9 @@
 
 An extractor reads only configs of its ``apiGroup`` and ``kind``; ``*``, the default, stands for all. The form
 of the KEP has neither field: there the expression tells configs apart.
+
+A SharingAffinityDriver describes a driver that was written without sharing affinity. So it can also say what
+the driver does without a config (``default``), and with several (``configPrecedence``).
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sharing_affinity.api import names
@@ -20,6 +23,10 @@ from sharing_affinity.api.reader import Reader
 
 ANY: Final = "*"
 FIELDS: Final = ("name", "apiGroup", "kind", "expression")
+DEFAULT: Final = "default"
+PRECEDENCE: Final = "configPrecedence"
+LAST: Final = "Last"
+MAX_DEFAULT: Final = 1024
 MAX_NAME: Final = 63
 MAX_GROUP: Final = 253
 MAX_KIND: Final = 63
@@ -35,6 +42,10 @@ class Extractor:
     expression: str
     api_group: str = ANY
     kind: str = ANY
+    default: str = ""
+    """The value if no config gives one."""
+    last_only: bool = False
+    """Only the last config of the extractor's group and kind counts."""
 
     def reads(self, parameters: Mapping[str, Any]) -> bool:
         """Whether a config with these parameters is of the extractor's group and kind, in any version."""
@@ -47,7 +58,8 @@ class Extractor:
         know."""
         fields = {"apiGroup": self.api_group, "kind": self.kind}
         chosen = {name: value for name, value in fields.items() if value != ANY}
-        return {"name": self.name, **chosen, "expression": self.expression}
+        default = {DEFAULT: self.default} if self.default else {}
+        return {"name": self.name, **chosen, "expression": self.expression, **default}
 
 
 def read_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
@@ -55,8 +67,19 @@ def read_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ..
     return spec.many("sharingAffinity", lambda entry: _read(entry, unsupported))
 
 
-def _read(entry: Reader, unsupported: list[str]) -> Extractor:
-    unsupported.extend(entry.unknown(*FIELDS))
+def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
+    """As :func:`read_extractors`, with the fields that only a SharingAffinityDriver has."""
+    precedence = spec.text(PRECEDENCE)
+    if precedence not in ("", LAST):
+        unsupported.append(f"{spec.at(PRECEDENCE)}: {precedence}")
+    return tuple(
+        replace(_read(entry, unsupported, DEFAULT), default=entry.text(DEFAULT), last_only=precedence == LAST)
+        for entry in spec.each("sharingAffinity")
+    )
+
+
+def _read(entry: Reader, unsupported: list[str], *more_fields: str) -> Extractor:
+    unsupported.extend(entry.unknown(*FIELDS, *more_fields))
     texts = entry.text("name", None), entry.text("expression", None)
     scope = entry.text("apiGroup") or ANY, entry.text("kind") or ANY
     return Extractor(*map(sys.intern, (*texts, *scope)))
@@ -68,7 +91,7 @@ def same_extractors(one: Iterable[Extractor], other: Iterable[Extractor]) -> boo
 
 
 def extractor_problems(extractors: Sequence[Extractor]) -> list[str]:
-    """What the schema of SharingAffinitySlices would refuse; expressions are not compiled."""
+    """What the schema would refuse; expressions are not compiled."""
     times = Counter(extractor.name for extractor in extractors)
     found = [f"extractor {name!r} is declared {count} times" for name, count in times.items() if count > 1]
     for extractor in extractors:
@@ -89,4 +112,6 @@ def extractor_problems(extractors: Sequence[Extractor]) -> list[str]:
             )
         elif not 1 <= len(extractor.kind) <= MAX_KIND:
             found.append(f"extractor {extractor.name!r}: the kind needs 1 to {MAX_KIND} characters")
+        elif len(extractor.default) > MAX_DEFAULT:
+            found.append(f"extractor {extractor.name!r}: the default has more than {MAX_DEFAULT} characters")
     return found

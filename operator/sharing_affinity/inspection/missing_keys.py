@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import DeviceConfig
 from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.extractors import LAST, PRECEDENCE
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.extraction import Extracted, RequestKeys, Unsatisfied, in_scope_configs
@@ -48,6 +49,7 @@ def as_json(found: RequestKeys) -> dict[str, Any]:
         "problem": "" if isinstance(extraction, Extracted | Unsatisfied) else extraction.message,
         "extractors": [extractor.as_json() for extractor in found.extractors],
         "configs": configs,
+        **({PRECEDENCE: LAST} if any(extractor.last_only for extractor in found.extractors) else {}),
     }
 
 
@@ -65,6 +67,8 @@ def lines(request: Mapping[str, Any]) -> Iterable[str]:
         yield f"{_place(config)} {_says(config, request)}"
     if not applying:
         yield f"no config applies: add one for driver {request['driver']}"
+    elif len(applying) > 1 and PRECEDENCE in request:
+        yield f"only the last config of a kind counts ({PRECEDENCE}: {LAST})"
     for extractor in request["extractors"]:
         if extractor["name"] in request["missing"] or request["problem"]:
             kind = ".".join(extractor[part] for part in ("kind", "apiGroup") if part in extractor)

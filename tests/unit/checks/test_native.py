@@ -47,3 +47,17 @@ def test_a_claim_that_overrides_its_class_is_reported(
     for kind, _, message in found:
         assert kind == "ResourceClaim"
         assert "set different values for sharing affinity key subnet" in message
+
+
+def test_default_and_precedence_are_named_with_the_claims_that_need_them(cli: Cli) -> None:
+    extractor = {**PORTABLE, "expression": 'parameters.?subnetID.orValue("")', "default": "A"}
+    driver = o.affinity_driver([extractor], configPrecedence="Last")
+    twice = o.claim("twice", configs=[o.config(o.nic("A")), o.config(o.nic("B"))])
+    silent = o.claim("silent", configs=[o.config(o.nic())])
+    found = findings(cli, driver, twice, silent, o.claim("portable", "A"))
+    assert [(path, message.partition(";")[0]) for _, path, message in found] == [
+        ("spec.configPrecedence", "the native field has no configPrecedence"),
+        ("spec.sharingAffinity[0].default", "subnet: the native field has no default"),
+        ("spec", "request nic: its configs set different values for sharing affinity key subnet"),
+        ("spec", "request nic: relies on the default of key subnet"),
+    ]

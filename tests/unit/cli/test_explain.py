@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -127,3 +128,12 @@ def test_a_gate_that_is_off_is_not_the_drivers_fault(cli: Cli) -> None:
 
     assert "turn the feature gate on in the operator (cluster administrator)" in out
     assert "(driver)" not in out
+
+
+def test_a_key_that_a_later_config_hides_is_explained(cli):
+    extractors = [o.SUBNET, {**o.PKEY, "default": "0x7fff"}]
+    claim = o.claim("web", configs=[o.config(o.nic("A")), o.config(o.nic())])
+    driver = o.affinity_driver(extractors, configPrecedence="Last")
+    file = cli.file(o.node(), o.device_class(), driver, o.device_slice(), claim, o.pod("web"))
+    assert "only the last config of a kind counts" in cli.run("explain", "pod", "web", "-f", file)[1]
+    assert '"default": "0x7fff"' in json.dumps(cli.answer("explain", "pod", "web", "-f", file, code=1))

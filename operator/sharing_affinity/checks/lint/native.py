@@ -1,7 +1,8 @@
 """Finds what the native sharing affinity of Kubernetes refuses, and the operator accepts.
 
 The field ``ResourceSlice.spec.sharingAffinity`` allows shorter names. Its expressions can use only the
-variable ``parameters``. A claim cannot override a key of its DeviceClass.
+variable ``parameters``. A claim cannot override a key of its DeviceClass. It has neither ``default`` nor
+``configPrecedence``.
 """
 
 from __future__ import annotations
@@ -15,8 +16,16 @@ from typing import Final
 from kubernetes_cel import CompileError, Environment
 from sharing_affinity.api import BadObject, MetadataSlice
 from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.extractors import DEFAULT, PRECEDENCE
 from sharing_affinity.checks.lint.slices import LintFinding, finding
-from sharing_affinity.extraction import CelEvaluator, ClaimError, Extracted, extract, in_scope_configs
+from sharing_affinity.extraction import (
+    CelEvaluator,
+    ClaimError,
+    Extracted,
+    Unsatisfied,
+    extract,
+    in_scope_configs,
+)
 from sharing_affinity.manifests.documents import Document
 from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, parse_extractors, requests
 
@@ -36,8 +45,14 @@ def native_findings(documents: Sequence[Document]) -> Iterator[LintFinding]:
 
 def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFinding]:
     native = Environment.admission(variables=("parameters",))
+    if any(extractor.last_only for extractor in metadata.extractors):
+        message = "the native field has no configPrecedence; each request needs one value for each key"
+        yield finding(document, f"spec.{PRECEDENCE}", "native", message)
     for index, extractor in enumerate(metadata.extractors):
         path = f"spec.sharingAffinity[{index}]"
+        if extractor.default:
+            message = f"{extractor.name}: the native field has no default; set the key in every claim"
+            yield finding(document, f"{path}.{DEFAULT}", "native", message)
         if not _LABEL.fullmatch(extractor.name):
             message = f"{extractor.name}: must be a lower-case DNS label of at most 63 characters"
             yield finding(document, f"{path}.name", "native", message)
@@ -55,10 +70,19 @@ def _claims(documents: Sequence[Document], slices: Sequence[MetadataSlice]) -> I
     for document, request in requests(documents, slices) if slices else ():
         configs = in_scope_configs(request.configs, request.driver, request.request)
         equals = [replace(config, source=FROM_CLAIM) for config in configs]
-        outcome = extract(request.extractors, equals, evaluator)
-        if isinstance(request.extraction, Extracted) and isinstance(outcome, ClaimError):
+        native = [replace(extractor, default="", last_only=False) for extractor in request.extractors]
+        outcome = extract(native, equals, evaluator)
+        if not isinstance(request.extraction, Extracted):
+            continue
+        if isinstance(outcome, ClaimError):
+            within = isinstance(extract(native, configs, evaluator), ClaimError)
             message = (
-                f"request {request.request}: the claim and its DeviceClass set different values for sharing "
-                f"affinity key {outcome.key}; set the key in one of them"
+                f"request {request.request}: {'its configs' if within else 'the claim and its DeviceClass'} "
+                f"set different values for sharing affinity key {outcome.key}; set the key in one of them"
             )
+            yield finding(document, "spec", "native", message)
+        elif isinstance(outcome, Unsatisfied) and configs:
+            # Without a config for the driver, the request may be for other devices.
+            keys = ", ".join(outcome.missing)
+            message = f"request {request.request}: relies on the default of key {keys}; set the key"
             yield finding(document, "spec", "native", message)

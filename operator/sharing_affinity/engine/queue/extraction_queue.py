@@ -16,7 +16,7 @@ from typing import NamedTuple
 from kubernetes_cel.memory import Memory
 from sharing_affinity.api import DeviceConfig, Extractor
 from sharing_affinity.engine.queue.turns import Turns
-from sharing_affinity.extraction import CelEvaluator, Evaluation, Extraction, extract
+from sharing_affinity.extraction import NOT_READ, CelEvaluator, Evaluation, Extraction, extract
 
 Extractors = tuple[Extractor, ...]
 
@@ -39,7 +39,7 @@ class _OnlyKnown:
         found = self._evaluator.known(extractor, config)
         if found is None:
             self.unknown.append(Awaited(extractor, config))
-            return Evaluation("")
+            return NOT_READ
         return found
 
 
