@@ -52,6 +52,7 @@ nav:
   - Drivers:
       - Drivers: drivers.md
       - Share NVIDIA GPUs: nvidia.md
+      - Recipes for network drivers: network-recipes.md
       - Write extractors: cel.md
       - Driver contract: driver-contract.md
       - Write a driver in Python: python-driver.md

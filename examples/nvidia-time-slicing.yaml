@@ -1,39 +1,56 @@
-# NVIDIA GPUs that pods share by time slicing. All pods on a GPU need the same interval; the driver refuses others. The
-# first pods take the two GPUs. The notebook needs the default interval, and waits.
+# NVIDIA GPUs that pods share by time slicing. All pods on a GPU need the same settings; the driver refuses others. The
+# first pods take the two GPUs. The notebook has no config, which for the driver is a third setting, and waits.
 #
 #   sharing-affinity simulate -f examples/nvidia-time-slicing.yaml
 #
-# docs/nvidia.md explains the settings of the driver.
+# docs/nvidia.md explains the settings of the driver. On a cluster with the driver, you need only the first object.
 ---
-# The defaults are those of the driver.
+# The driver compares the last config of the device's kind. None stands for a config without sharing, or no config.
 apiVersion: sharingaffinity.dev/v1alpha1
 kind: SharingAffinityDriver
 metadata:
   name: gpu.nvidia.com
 spec:
+  configPrecedence: Last
   sharingAffinity:
-    - name: strategy
+    - name: gpu
       apiGroup: resource.nvidia.com
-      expression: parameters.?sharing.?strategy.orValue("TimeSlicing")
-    - name: interval
+      kind: GpuConfig
+      default: None
+      expression: |-
+        !parameters.?sharing.?strategy.hasValue() ? "" : "%s:%s".format([
+          parameters.sharing.strategy,
+          parameters.sharing.strategy == "MPS"
+            ? parameters.sharing.?mpsConfig.orValue({})
+            : parameters.sharing.?timeSlicingConfig.?interval.orValue("Default")])
+    - name: mig
       apiGroup: resource.nvidia.com
-      expression: parameters.?sharing.?timeSlicingConfig.?interval.orValue("Default")
+      kind: MigDeviceConfig
+      default: None
+      expression: |-
+        parameters.?sharing.?strategy.orValue("") == "MPS"
+          ? "MPS:%s".format([parameters.sharing.?mpsConfig.orValue({})])
+          : parameters.?sharing.?strategy.orValue("")
 ---
-# The driver's own class, with a config for claims that have none.
+# The classes that the driver installs.
 apiVersion: resource.k8s.io/v1
 kind: DeviceClass
 metadata:
   name: gpu.nvidia.com
 spec:
+  extendedResourceName: nvidia.com/gpu
   selectors:
     - cel:
         expression: device.driver == "gpu.nvidia.com" && device.attributes["gpu.nvidia.com"].type == "gpu"
-  config:
-    - opaque:
-        driver: gpu.nvidia.com
-        parameters:
-          apiVersion: resource.nvidia.com/v1beta1
-          kind: GpuConfig
+---
+apiVersion: resource.k8s.io/v1
+kind: DeviceClass
+metadata:
+  name: mig.nvidia.com
+spec:
+  selectors:
+    - cel:
+        expression: device.driver == "gpu.nvidia.com" && device.attributes["gpu.nvidia.com"].type == "mig"
 ---
 apiVersion: v1
 kind: Node
@@ -132,7 +149,7 @@ spec:
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
 metadata:
-  name: default
+  name: plain
   namespace: default
 spec:
   spec:
@@ -204,4 +221,4 @@ spec:
         claims: [{name: gpu}]
   resourceClaims:
     - name: gpu
-      resourceClaimTemplateName: default
+      resourceClaimTemplateName: plain

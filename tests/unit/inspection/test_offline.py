@@ -53,14 +53,6 @@ BASE = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice()]
             {"fpga-0": {"bitstream": "bitstream-ml-v2"}, "fpga-1": {"bitstream": "bitstream-crypto-v1"}},
         ),
         ("nic-subnet", ["plain"], {"eth1": {"subnet": "subnet-x"}, "eth2": {"subnet": "subnet-y"}}),
-        (
-            "nvidia-time-slicing",
-            ["notebook"],
-            {
-                "gpu-0": {"interval": "Short", "strategy": "TimeSlicing"},
-                "gpu-1": {"interval": "Long", "strategy": "TimeSlicing"},
-            },
-        ),
     ],
 )
 def test_the_stories_of_the_examples(cli: Cli, example: str, pending: list[str], locks: JSON) -> None:

@@ -1,0 +1,43 @@
+"""The recipes for real drivers in examples/, and where their comments say that the pods go."""
+
+from pathlib import Path
+
+import yaml
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+#: Recipe to pod to its devices, as pool/device. A pod without devices waits.
+PLACES = {
+    "nvidia-time-slicing": {
+        "inference-1": ["node-g/gpu-0"],
+        "training": ["node-g/gpu-1"],
+        "inference-2": ["node-g/gpu-0"],
+        "notebook": [],
+    },
+    "cni-macvlan-ipvlan": {
+        "web-1": ["node-a/eth1"],
+        "storage": ["node-b/eth1"],
+        "web-2": ["node-a/eth1"],
+        "router": [],
+    },
+    "gpu-aligned-nic": {
+        "inference-1": ["node-r/gpu-0", "node-r/pci-0000-11-00-1"],
+        "training": ["node-r/gpu-1", "node-r/pci-0000-21-00-1"],
+        "inference-2": ["node-r/gpu-0", "node-r/pci-0000-11-00-2"],
+        "inference-3": [],
+    },
+}
+
+
+def path(recipe):
+    return str(EXAMPLES / f"{recipe}.yaml")
+
+
+def objects(recipe, *kinds):
+    """The objects of these kinds, in the order of the file."""
+    found = yaml.safe_load_all(Path(path(recipe)).read_text())
+    return [one for one in found if one and one["kind"] in kinds]
+
+
+def devices(allocation):
+    results = allocation["devices"]["results"] if allocation else []
+    return [f"{result['pool']}/{result['device']}" for result in results]
