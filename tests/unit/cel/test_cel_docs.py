@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from kubernetes_cel import from_json
 from sharing_affinity import extraction
 from sharing_affinity.api import names
 
@@ -38,6 +39,13 @@ def test_refused_expressions_and_their_replacements(row: list[str]) -> None:
         assert ENVIRONMENT.compile(expression).estimate.max > names.POOL_COST_BUDGET, expression
     for expression in expressions(instead):
         assert ENVIRONMENT.compile(expression).estimate.max <= names.POOL_COST_BUDGET, expression
+
+
+def test_optional_numbers_and_booleans_give_their_values() -> None:
+    configs = [{}, {"vlan": 0, "link": {"trust": False}}, {"vlan": 7, "link": {"trust": True}}]
+    programs = [ENVIRONMENT.compile(block, "string") for block in IDIOMS if "hasValue()" in block]
+    values = [[program.evaluate({"parameters": from_json(one)}) for one in configs] for program in programs]
+    assert values == [["0", "0", "7"], ["false", "false", "true"], ["", "0", "7"]]
 
 
 def test_there_is_something_to_test() -> None:
