@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	dracel "k8s.io/dynamic-resource-allocation/cel"
 	"k8s.io/dynamic-resource-allocation/structured"
 )
@@ -102,9 +101,10 @@ func (o *allocateOracle) answer(line []byte) any {
 	if o.caches[celFeatures] == nil {
 		o.caches[celFeatures] = dracel.NewCache(1000, celFeatures)
 	}
+	slices := allocatorSlices(request.Slices)
 	newAllocator := func() (structured.Allocator, error) {
 		return structured.NewAllocator(
-			ctx, features, allocatedState(request.Allocated, features), classes(request.Classes), request.Slices, o.caches[celFeatures],
+			ctx, features, takenDevices(request.Allocated, features), classes(request.Classes), slices, o.caches[celFeatures],
 		)
 	}
 	allocator, err := newAllocator()
@@ -154,35 +154,6 @@ func allocateOn(
 	}
 	answer.Results = results
 	return answer
-}
-
-// allocatedState tells which devices are taken, by the scheduler's rules: results with admin access hold
-// nothing, results with a share ID hold part of their device, all others hold all of it.
-func allocatedState(claims []*resourceapi.ResourceClaim, features structured.Features) structured.AllocatedState {
-	state := structured.AllocatedState{
-		AllocatedDevices:         sets.New[structured.DeviceID](),
-		AllocatedSharedDeviceIDs: sets.New[structured.SharedDeviceID](),
-		AggregatedCapacity:       structured.NewConsumedCapacityCollection(),
-	}
-	for _, claim := range claims {
-		if claim.Status.Allocation == nil {
-			continue
-		}
-		for _, result := range claim.Status.Allocation.Devices.Results {
-			id := structured.MakeDeviceID(result.Driver, result.Pool, result.Device)
-			switch {
-			case result.AdminAccess != nil && *result.AdminAccess:
-			case result.ShareID != nil && features.ConsumableCapacity:
-				state.AllocatedSharedDeviceIDs.Insert(structured.MakeSharedDeviceID(id, result.ShareID))
-				if result.ConsumedCapacity != nil {
-					state.AggregatedCapacity.Insert(structured.NewDeviceConsumedCapacity(id, result.ConsumedCapacity))
-				}
-			default:
-				state.AllocatedDevices.Insert(id)
-			}
-		}
-	}
-	return state
 }
 
 // featuresOf starts from what kube-scheduler 1.37 enables by default.
