@@ -46,6 +46,7 @@ class CdiDirectory:
 
     def __init__(self, path: Path, driver: str, kind_class: str, disk: Disk) -> None:
         self.path = path
+        self.driver = driver
         self.kind = f"{driver}/{kind_class}"
         self._prefix = f"{driver}-{kind_class}_"
         self._disk = disk

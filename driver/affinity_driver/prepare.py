@@ -190,7 +190,7 @@ class DeviceState:
             for device in self.profile.devices()
         }
         try:
-            check_compatible(state, wanted, capacities)
+            check_compatible(state, wanted, capacities, self.cdi.driver)
         except IncompatibleError as error:
             holders = [str(state.claims[uid]) for uid in error.holders if uid in state.claims]
             self._log.warning("claim refused", claim=str(wanted), reason=str(error), holders=holders)

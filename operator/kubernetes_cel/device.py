@@ -7,8 +7,8 @@ domains, so a missing name is always a missing key of the inner map.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
 
 from kubernetes_cel import types
 from kubernetes_cel.costs import Node, Range
@@ -16,7 +16,7 @@ from kubernetes_cel.errors import EvaluationError
 from kubernetes_cel.libraries.quantity import QUANTITY_TYPE, parse_quantity
 from kubernetes_cel.libraries.semver import parse_semver
 from kubernetes_cel.types import Type
-from kubernetes_cel.values import DefaultMap, MapView
+from kubernetes_cel.values import MISSING, DefaultMap, MapView
 
 #: Limits of resource.k8s.io/v1 that bound sizes.
 MAX_NAMES = 32
@@ -78,27 +78,80 @@ def _size(path: tuple[str, ...]) -> int | None:
 
 
 def device_variable(
-    driver: str, attributes: Mapping[str, Any], capacity: Mapping[str, Any], allow_multiple: bool = False
+    driver: str,
+    attributes: Mapping[str, Any],
+    capacity: Mapping[str, Any],
+    allow_multiple: bool = False,
+    *,
+    lazy: bool = False,
 ) -> Any:
     """The value of `device` for a device as published: `attributes` and `capacity` are the raw JSON of a v1
     device.
 
-    Raises `EvaluationError` for an attribute without a usable value, as upstream fails such a device.
+    Raises `EvaluationError` for an attribute without a usable value, as 1.37 fails such a device. With
+    `lazy`, only an expression that reads the value fails, as in 1.38.
     """
-    by_domain: dict[str, dict[str, Any]] = {}
-    for name, attribute in attributes.items():
-        domain, short = _domain_and_name(name, driver)
-        by_domain.setdefault(domain, {})[short] = _attribute(name, attribute)
-    capacities: dict[str, dict[str, Any]] = {}
-    for name, entry in capacity.items():
-        domain, short = _domain_and_name(name, driver)
-        capacities.setdefault(domain, {})[short] = _quantity(name, entry)
     return {
         "driver": driver,
         "allowMultipleAllocations": allow_multiple,
-        "attributes": DefaultMap(by_domain),
-        "capacity": DefaultMap(capacities),
+        "attributes": _by_domain(driver, attributes, _attribute, lazy),
+        "capacity": _by_domain(driver, capacity, _quantity, lazy),
     }
+
+
+def _by_domain(
+    driver: str, entries: Mapping[str, Any], read: Callable[[str, Any], Any], lazy: bool
+) -> DefaultMap:
+    domains: dict[str, dict[str, Any]] = {}
+    for name, entry in entries.items():
+        domain, short = _domain_and_name(name, driver)
+        try:
+            value = read(name, entry)
+        except EvaluationError as problem:
+            if not lazy:
+                raise
+            value = _Unusable(problem.message)
+        names = domains.setdefault(domain, {})
+        # Of two spellings, the one with the domain wins.
+        if short not in names or short != name:
+            names[short] = value
+    return DefaultMap(
+        {
+            domain: _PartlyKnown(names) if _Unusable in map(type, names.values()) else names
+            for domain, names in domains.items()
+        }
+    )
+
+
+class _Unusable(NamedTuple):
+    problem: str
+
+
+class _PartlyKnown(MapView):
+    """The attributes or capacities of a domain, of which some cannot be read."""
+
+    __slots__ = ("_values",)
+
+    def __init__(self, values: Mapping[str, Any]) -> None:
+        self._values = values
+
+    def find(self, key: Any) -> Any:
+        value = self._values.get(key, MISSING) if type(key) is str else MISSING
+        if type(value) is _Unusable:
+            raise EvaluationError(value.problem)
+        return value
+
+    def contains(self, key: Any) -> bool:
+        return type(key) is str and key in self._values
+
+    def keys(self) -> Iterator[Any]:
+        return iter(self._values)
+
+    def items(self) -> Iterable[tuple[Any, Any]]:
+        return ((key, self.find(key)) for key in self._values)
+
+    def __len__(self) -> int:
+        return len(self._values)
 
 
 class OnlyDriver(MapView):

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
-from sharing_affinity.api import KeyMap, Quantity
+from sharing_affinity.api import KeyMap, Quantity, capacity_names
 
 DeviceId = tuple[str, str, str]
 """Driver, pool and device name."""
@@ -48,7 +48,7 @@ class Hold:
 
 @dataclass(frozen=True, slots=True)
 class Occupancy:
-    """The state of a device, derived from its holders."""
+    """The state of a device, derived from its holders. ``consumed`` has both names of each capacity."""
 
     holds: tuple[Hold, ...]
     state: LockState
@@ -62,16 +62,11 @@ class Occupancy:
 FREE = Occupancy((), LockState.CLEAN, (), "", False, False, {})
 
 
-def derive(holds: Iterable[Hold]) -> Occupancy:
+def derive(holds: Iterable[Hold], driver: str = "") -> Occupancy:
     """Derive the state of a device from its holders, in any order."""
     holders = tuple(holds)
     if not holders:
         return FREE
-    # Integers are faster than quantities, and every decision needs these sums.
-    sums: dict[str, int] = {}
-    for hold in holders:
-        for name, amount in hold.consumed.items():
-            sums[name] = sums.get(name, 0) + amount.nano
     maps = {hold.keys for hold in holders}
     doubts = [hold.doubt or "its keys are not known" for hold in holders if hold.keys is None]
     keys: KeyMap = ()
@@ -88,8 +83,25 @@ def derive(holds: Iterable[Hold]) -> Occupancy:
         doubt=doubt,
         dedicated=any(not hold.share_id for hold in holders),
         shared=any(hold.share_id for hold in holders),
-        consumed={name: Quantity(nano) for name, nano in sums.items()},
+        consumed=_consumed(holders, driver),
     )
+
+
+def _consumed(holders: tuple[Hold, ...], driver: str) -> dict[str, Quantity]:
+    # Integers are faster than quantities, and every decision needs these sums.
+    sums: dict[str, int] = {}
+    for hold in holders:
+        for name, amount in hold.consumed.items():
+            sums[name] = sums.get(name, 0) + amount.nano
+    consumed = {}
+    for name, nano in sums.items():
+        other = capacity_names.other_spelling(name, driver) if driver else name
+        if other != name and other in sums:
+            amounts = (capacity_names.find(hold.consumed, name, driver) for hold in holders)
+            consumed[name] = Quantity(sum(amount.nano for amount in amounts if amount is not None))
+        else:
+            consumed[name] = consumed[other] = Quantity(nano)
+    return consumed
 
 
 class Ledger:
@@ -107,7 +119,7 @@ class Ledger:
             holds = self._by_device.get(device)
             if holds is None:
                 return FREE
-            found = self._cache[device] = derive(holds.values())
+            found = self._cache[device] = derive(holds.values(), device[0])
         return found
 
     def place(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:

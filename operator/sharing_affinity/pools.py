@@ -28,6 +28,8 @@ from sharing_affinity.api import (
     TaintRule,
     names,
 )
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
+from sharing_affinity.api.lenient import lenient_slices
 from sharing_affinity.api.reasons import PoolState as PoolState
 from sharing_affinity.api.taints import Taint
 
@@ -155,6 +157,7 @@ class _Facts:
     breach: str
     gate: bool
     estimate: Estimate
+    version: KubernetesVersion
 
     @property
     def native(self) -> bool:
@@ -191,6 +194,7 @@ def validate(
     breach: str = "",
     gate: bool = True,
     estimate: Estimate,
+    version: KubernetesVersion = DEFAULT_VERSION,
 ) -> Pool:
     """Validate a pool by its slices of any generation.
 
@@ -221,14 +225,17 @@ def validate(
         breach=breach,
         gate=gate,
         estimate=estimate,
+        version=version,
     )
     if facts.native and not facts.fenced:
         facts = replace(facts, affinity=False)
+    if not facts.affinity:
+        facts = _without_unknown(facts, rules, rule_fences)
     found = (check(facts) for check in CHECKS)
     state, message, complete = next(filter(None, found), _Verdict(PoolState.JOINED, complete=True))
     replaced = _replaced([*all_slices, *all_metadata], generation) if facts.affinity else ""
     takes = complete and (state is PoolState.JOINED or not facts.affinity)
-    node_names = {s.node_name for s in members}
+    node_names = {s.node_name for s in facts.members}
     return Pool(
         driver=driver,
         name=name,
@@ -239,12 +246,22 @@ def validate(
         complete=complete,
         extractors=facts.extractors,
         declared=declared is not None,
-        devices=tuple(d for d in devices if not d.slice.counter_sets) if takes else (),
-        counter_sets={n: c for s in members for n, c in s.counter_sets} if takes else {},
-        listed=devices,
+        devices=tuple(d for d in facts.devices if not d.slice.counter_sets) if takes else (),
+        counter_sets={n: c for s in facts.members for n, c in s.counter_sets} if takes else {},
+        listed=facts.devices,
         members=facts.members,
         node_name=node_names.pop() if len(node_names) == 1 else "",
     )
+
+
+def _without_unknown(facts: _Facts, rules: Sequence[TaintRule], rule_fences: bool) -> _Facts:
+    """Read an ordinary pool leniently. What the operator cannot read there is kube-scheduler's business."""
+    known = [rule for rule in rules if not rule.unsupported]
+    if len(known) == len(rules) and not any(member.unknown_fields() for member in facts.members):
+        return facts
+    members = tuple(lenient_slices(facts.members))
+    devices = tuple(_device(d, s, known, rule_fences) for s in members for d in s.devices)
+    return replace(facts, members=members, devices=devices)
 
 
 # --- the checks ---
@@ -258,14 +275,15 @@ def _gate_off(facts: _Facts) -> _Verdict | None:
 
 
 def _unknown_field(facts: _Facts) -> _Verdict | None:
+    if not facts.affinity:
+        return None
     if facts.declared is not None and facts.declared.unsupported:
         named = f"{names.DRIVER_KIND} {facts.declared.meta.name}"
         message = f"{named} uses {facts.declared.unsupported[0]}, which this version does not implement"
         return _Verdict(PoolState.UNSUPPORTED, message)
     owners: tuple[ResourceSlice | MetadataSlice, ...] = (*facts.members, *facts.metadata)
     for owner in owners:
-        devices = owner.devices if isinstance(owner, ResourceSlice) else ()
-        for path in (*owner.unsupported, *(path for device in devices for path in device.unsupported)):
+        for path in owner.unknown_fields() if isinstance(owner, ResourceSlice) else owner.unsupported:
             message = f"slice {owner.meta.name} uses {path}, which this version does not implement"
             return _Verdict(PoolState.UNSUPPORTED, message)
     return None
@@ -282,6 +300,8 @@ def _missing_members(facts: _Facts) -> _Verdict | None:
 
 def _bad_structure(facts: _Facts) -> _Verdict | None:
     problem = _structure(facts.members, facts.devices)
+    if not problem and facts.version >= V1_38:
+        problem = _negative_counter(facts.members)
     return _Verdict(PoolState.INVALID if facts.affinity else PoolState.STOCK, problem) if problem else None
 
 
@@ -437,6 +457,16 @@ def _structure(members: Sequence[ResourceSlice], devices: Sequence[PoolDevice]) 
             lacking = [counter for counter in use.counters if counter not in sets[use.counter_set]]
             if lacking:
                 return f"device {entry.name} consumes counter {lacking[0]}, not in set {use.counter_set}"
+    return ""
+
+
+def _negative_counter(members: Sequence[ResourceSlice]) -> str:
+    for member in members:
+        uses = ((use.counter_set, use.counters) for device in member.devices for use in device.counters)
+        for set_name, counters in (*member.counter_sets, *uses):
+            for name, amount in counters.items():
+                if amount.nano < 0:
+                    return f"slice {member.meta.name} has a negative counter {name} of set {set_name}"
     return ""
 
 

@@ -4,6 +4,9 @@ Every pool is an affinity pool for us and an ordinary one for Go: ``fenced`` add
 taint, the metadata slices, the key ``k=A`` that every claim yields), so that affinity never decides and
 everything else must be equal. What upstream's API validation excludes is not generated: it could not be
 stored.
+
+Both releases get list attributes and skipNodeOperations; in 1.37 they need their gates. Where the operator
+deliberately differs from 1.37, only 1.38 gets the input.
 """
 
 from __future__ import annotations
@@ -30,6 +33,14 @@ SELECTORS = (
     "device.allowMultipleAllocations",
     'device.capacity[device.driver].slots.compareTo(quantity("4")) >= 0',
 )
+LIST_SELECTORS = (
+    "1 in device.attributes[device.driver].numa",
+    "device.attributes[device.driver].numa.exists(n, n > 1)",
+    "size(device.attributes[device.driver].numa) == 1",
+    "device.attributes[device.driver].index.includes(1)",
+)
+GATES = {"list": "DRAListTypeAttributes", "skipNodeOperations": "DRAOptionalNodeOperations"}
+"""The gates that are on by default since 1.38, by the feature that needs them."""
 
 
 @dataclass
@@ -45,14 +56,19 @@ class Scenario:
     features: set[str] = field(default_factory=set)
 
 
-def generate(seed: int) -> Scenario:
-    return _Generator(random.Random(seed)).scenario()
+def generate(seed: int, since_1_38: bool = False) -> Scenario:
+    return _Generator(random.Random(seed), since_1_38).scenario()
 
 
 class _Generator:
-    def __init__(self, rng: random.Random) -> None:
-        self.rng = rng
+    def __init__(self, rng: random.Random, since_1_38: bool) -> None:
+        self.rng, self.since_1_38 = rng, since_1_38
         self.features: set[str] = set()
+        self.lists = self.chance(35, "list")
+        self.skips = self.chance(15, "skipNodeOperations")
+        self.respells = self.chance(25, "spelling")
+        self.builds = self.chance(30, "build metadata")
+        self.drivers = DRIVERS[:1] if self.chance(40) else DRIVERS
         self.capacities: dict[tuple[str, str, str], JSON] = {}
         self.shareable: dict[tuple[str, str, str], bool] = {}
         self.places: dict[tuple[str, str, str], str] = {}
@@ -66,6 +82,9 @@ class _Generator:
     def scenario(self) -> Scenario:
         rng = self.rng
         nodes = [o.node(f"n{i}", {"zone": rng.choice(ZONES)}) for i in range(rng.choice((1, 1, 2)))]
+        for node in nodes:
+            if self.chance(60):
+                node["status"]["declaredFeatures"] = ["DRAOptionalNodeOperations"]
         slices = [s for i in range(rng.choice((1, 2, 2, 3))) for s in self.pool(i, nodes)]
         classes = [self.device_class(i) for i in range(2)]
         claims = [self.claim(f"c{i}") for i in range(rng.choice((1, 1, 1, 2)))]
@@ -89,7 +108,7 @@ class _Generator:
 
     def pool(self, index: int, nodes: list[JSON]) -> list[JSON]:
         rng = self.rng
-        driver, name = rng.choice(DRIVERS), f"p{index}"
+        driver, name = rng.choice(self.drivers), f"p{index}"
         where = self.where(nodes)
         counters = self.chance(30, "counters")
         members: list[JSON] = []
@@ -103,6 +122,8 @@ class _Generator:
             members.append(
                 o.device_slice(devices, f"s{rng.randrange(90)}-{name}-{part}", name, driver=driver)
             )
+            if self.skips and self.chance(60):
+                members[-1]["spec"]["skipNodeOperations"] = rng.choice((["*"], ["NodeUnprepareResources"]))
         if len(members) > 1:
             self.features.add("several slices")
         if counters:
@@ -164,7 +185,7 @@ class _Generator:
             "attributes": {
                 "kind": {"string": rng.choice("xy")},
                 "index": {"int": rng.randrange(5)},
-                "version": {"version": f"1.{rng.randrange(3)}.0"},
+                "version": {"version": self.version()},
             },
         }
         if self.chance(80):
@@ -174,10 +195,15 @@ class _Generator:
             for value in device["attributes"].values():
                 if "bool" in value:
                     value["bool"] = value["bool"] == "g"
+        if self.lists:
+            self.add_lists(device["attributes"])
         if self.chance(60, "shareable"):
             device["allowMultipleAllocations"] = True
         if self.chance(75):
-            device["capacity"] = {"slots": self.capacity("allowMultipleAllocations" in device)}
+            device["capacity"] = {
+                name: self.capacity("allowMultipleAllocations" in device)
+                for name in self.spellings(driver, both=self.since_1_38)
+            }
             if self.chance(25):
                 device["capacity"]["memory"] = {"value": rng.choice(("2", "1500m", "4Gi"))}
         if counters and self.chance(70):
@@ -206,6 +232,30 @@ class _Generator:
         self.capacities[key] = device.get("capacity", {})
         self.shareable[key] = "allowMultipleAllocations" in device
         return device
+
+    def version(self) -> str:
+        suffix = self.rng.choice(("", "+a", "+b", "-rc.1", "-rc.1+a")) if self.builds else ""
+        return f"1.{self.rng.randrange(3)}.0{suffix}"
+
+    def add_lists(self, attributes: JSON) -> None:
+        rng = self.rng
+        attributes["numa"] = {"ints": rng.choices(range(4), k=rng.choice((1, 2, 2, 3)))}
+        for name, attribute in attributes.items():
+            if name.endswith("group") and self.chance(60):
+                both = (
+                    {"strings": rng.sample("ghi", 2)} if "string" in attribute else {"bools": [True, False]}
+                )
+                attributes[name] = both
+        attributes["firmware"] = rng.choice(
+            ({"versions": [self.version(), self.version()]}, {"version": self.version()})
+        )
+
+    def spellings(self, driver: str, both: bool) -> list[str]:
+        """The names under which an object has the capacity slots."""
+        short, long = "slots", f"{driver}/slots"
+        if not self.respells:
+            return [short]
+        return self.rng.choices(([short], [long], [short, long]), (5, 5, int(both)))[0]
 
     def capacity(self, shareable: bool) -> JSON:
         rng = self.rng
@@ -257,11 +307,12 @@ class _Generator:
         if self.chance(40, "config"):
             configs.append(o.config({"x": 1}, self.some_names(requests), driver="other.example.com"))
         constraints = []
-        if self.chance(35):
-            attribute = rng.choice(("group", "kind", "index"))
+        if self.chance(70 if self.lists or self.builds else 35):
+            names = ["group", "kind", "index", *["version"] * (4 if self.builds else 1)]
+            attribute = rng.choice([*names, *["numa", "numa", "numa", "firmware", "group"] * 2 * self.lists])
             kind = rng.choice(("matchAttribute", "matchAttribute", "distinctAttribute"))
             self.features.add(kind)
-            constraint: JSON = {kind: f"{rng.choice(DRIVERS)}/{attribute}"}
+            constraint: JSON = {kind: f"{rng.choice(self.drivers)}/{attribute}"}
             if self.chance(40):
                 constraint["requests"] = self.some_names(requests)
             constraints.append(constraint)
@@ -276,20 +327,24 @@ class _Generator:
         rng = self.rng
         spec: JSON = {"deviceClassName": rng.choice(("class0", "class1"))}
         if self.chance(18, "request selector"):
-            spec["selectors"] = [o.cel(rng.choice(SELECTORS))]
+            spec["selectors"] = [o.cel(rng.choice(LIST_SELECTORS if self.lists else SELECTORS))]
         if self.chance(7, "All"):
             spec["allocationMode"] = "All"
         elif self.chance(25, "count"):
             spec.update(allocationMode="ExactCount", count=rng.choice((2, 2, 3)))
         else:
             spec.update(allocationMode="ExactCount", count=1)
-        if not sub and self.chance(8, "admin"):
-            # Without capacity: what admin access needs of a full device is our own rule.
+        if not sub and self.chance(16 if self.since_1_38 else 8, "admin"):
             spec["adminAccess"] = True
+        if "adminAccess" in spec and not self.since_1_38:
+            # Without capacity: what admin access needs of a full device is our own rule.
             spec["selectors"] = [*spec.get("selectors", []), o.cel("!device.allowMultipleAllocations")]
         elif self.chance(35, "capacity request"):
             amounts = ("1", "2", "3", "750m", "1100m", "9223372036854775807", "2Ei")
-            requests = {"slots": rng.choices(amounts, (5, 5, 3, 4, 5, 1, 1))[0]}
+            requests = {
+                name: rng.choices(amounts, (5, 5, 3, 4, 5, 1, 1))[0]
+                for name in self.spellings(rng.choice(self.drivers), both=True)
+            }
             if self.chance(10):
                 requests["memory"] = "1"
             spec["capacity"] = {"requests": requests}
@@ -318,8 +373,11 @@ class _Generator:
             result: JSON = {"request": "r0", "driver": driver, "pool": pool, "device": device}
             if share:
                 result["shareID"] = f"00000000-0000-4000-8000-{index:012d}"
-                if self.capacities[(driver, pool, device)]:
-                    result["consumedCapacity"] = {"slots": rng.choice(("0", "1", "1500m", "2"))}
+                if published := self.capacities[(driver, pool, device)]:
+                    # 1.37 overlooks another spelling, and overbooks the device.
+                    names = self.spellings(driver, both=True) if self.since_1_38 else list(published)[:1]
+                    amounts = ("0", "1", "1500m", "2")
+                    result["consumedCapacity"] = {name: rng.choice(amounts) for name in names}
             raw = o.claim(f"held{index}", requests=[o.request("r0", "class0")], configs=KEY_CONFIGS)
             raw["status"] = {
                 "allocation": {
@@ -334,7 +392,7 @@ class _Generator:
         return held
 
 
-def for_go(scenario: Scenario) -> JSON:
+def for_go(scenario: Scenario, since_1_38: bool = False) -> JSON:
     """The oracle's request. Rules are merged into the devices, as the scheduler's tracker does."""
     slices = copy.deepcopy(scenario.slices)
     for rule in scenario.rules:
@@ -349,7 +407,10 @@ def for_go(scenario: Scenario) -> JSON:
         "claims": scenario.claims,
         "allocated": scenario.allocated,
         "nodes": scenario.nodes,
-        "features": ["DRAFractionalCapacityRange"],
+        "features": [
+            "DRAFractionalCapacityRange",
+            *(gate for name, gate in GATES.items() if since_1_38 or name in scenario.features),
+        ],
     }
 
 

@@ -1,6 +1,7 @@
-"""The device search against upstream's structured allocator of 1.37, on random clusters, node by node.
+"""The device search against upstream's structured allocator, on random clusters, node by node.
 
-Same results, or none on both sides. The mix is printed and asserted, so that agreement means something.
+The version is that of the oracle. Same results, or none on both sides.
+The mix is printed and asserted, so that agreement means something.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ from harness import oracle
 
 from sharing_affinity.allocator import NodeError, Search, Selectors
 from sharing_affinity.allocator.result import allocation
-from sharing_affinity.api import parse_claim, quantity
+from sharing_affinity.api import parse_claim, parse_kubernetes_version, quantity
+from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine import Applied, Options
 from sharing_affinity.engine.placement.attempt import MAX_STEPS
 from sharing_affinity.engine.placement.candidates import affinity_problem
@@ -32,6 +34,7 @@ from sharing_affinity.engine.state.device_index import NotReady
 pytestmark = pytest.mark.differential
 JSON = dict[str, Any]
 
+VERSION = parse_kubernetes_version(oracle.MINOR)
 SCENARIOS = int(os.environ.get("ALLOCATE_SCENARIOS", "3000"))
 FIRST_SEED = int(os.environ.get("ALLOCATE_SEED", "1"))
 FEATURES = (
@@ -40,7 +43,8 @@ FEATURES = (
     "counters", "distinctAttribute", "firstAvailable", "holder", "incomplete", "matchAttribute",
     "node selection",
     "policy default", "policy fraction", "policy range", "policy step", "policy values", "request selector",
-    "rule", "several slices", "shareable", "taint", "toleration",
+    "rule", "several slices", "shareable", "taint", "toleration", "list", "skipNodeOperations", "spelling",
+    "build metadata",
 )  # fmt: skip
 
 
@@ -54,7 +58,11 @@ class Ours:
 
     def solve(self, scenario: Scenario) -> dict[str, list[JSON] | str]:
         """By node: allocations of the claims, or why there are none."""
-        state = ClusterState(Options(scoring=False, fence_settle=0.0), self.extractions, self.selectors)
+        state = ClusterState(
+            Options(scoring=False, fence_settle=0.0, kubernetes_version=VERSION),
+            self.extractions,
+            self.selectors,
+        )
         for raw in fenced(scenario):
             changes = state.observe(Applied(raw), 0.0)
             assert changes.problem is None, changes.problem
@@ -142,8 +150,8 @@ def test_same_allocations_as_upstream(go: Any) -> None:
     seeds = range(FIRST_SEED, FIRST_SEED + SCENARIOS)
     for start in range(0, SCENARIOS, 200):
         batch = seeds[start : start + 200]
-        scenarios = [generate(seed) for seed in batch]
-        answers = go.ask_all([for_go(scenario) for scenario in scenarios])
+        scenarios = [generate(seed, VERSION >= V1_38) for seed in batch]
+        answers = go.ask_all([for_go(scenario, VERSION >= V1_38) for scenario in scenarios])
         for seed, scenario, answer in zip(batch, scenarios, answers, strict=True):
             assert "error" not in answer, (seed, answer)
             found = ours.solve(scenario)

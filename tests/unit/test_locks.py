@@ -92,6 +92,6 @@ def test_a_ledger_has_only_the_last_state_of_every_claim(
         else:
             ledger.drop(uid)
     for device in (ETH1, ETH2):
-        expected = derive(h for holds in last.values() for d, h in holds if d == device)
+        expected = derive((h for holds in last.values() for d, h in holds if d == device), device[0])
         found = ledger.occupancy(device)
         assert (found.state, found.keys, found.consumed) == (expected.state, expected.keys, expected.consumed)

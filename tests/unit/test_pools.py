@@ -154,9 +154,9 @@ def slices(*raws: JSON) -> PoolLocks:
         ([o.metadata_slice(), o.device_slice([unfenced()], count=2)], "Joined", ""),
         ([o.metadata_slice(), o.device_slice([o.device(future={"a": 1})])], "Unsupported", "[0].future"),
         (
-            [o.metadata_slice(), o.device_slice([o.device(attributes={"a": {"strings": ["x"]}})])],
+            [o.metadata_slice(), o.device_slice([o.device(attributes={"a": {"floats": [0.5]}})])],
             "Unsupported",
-            "attributes.a.strings",
+            "attributes.a.floats",
         ),
         (
             [o.device_slice([unfenced()]), {**o.device_slice(sharingAffinity=[o.SUBNET], devices=None)}],

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from fractions import Fraction
 
 from affinity_driver.errors import IncompatibleError
-from sharing_affinity.api import quantity
+from sharing_affinity.api import capacity_names, quantity
 
 from .prepared import NodeState, PreparedClaim, Share
 
@@ -20,9 +20,12 @@ Holder = tuple[PreparedClaim, Share]
 
 
 def check_compatible(
-    state: NodeState, claim: PreparedClaim, capacities: Mapping[str, Mapping[str, str]]
+    state: NodeState, claim: PreparedClaim, capacities: Mapping[str, Mapping[str, str]], driver: str = ""
 ) -> None:
-    """Raise IncompatibleError if ``claim`` breaks a rule; ``capacities`` are those of each device by name."""
+    """Raise IncompatibleError if ``claim`` breaks a rule; ``capacities`` are those of each device by name.
+
+    Results may name a capacity with or without the domain ``driver``.
+    """
     for share in claim.shares:
         if share.admin:
             continue
@@ -33,7 +36,7 @@ def check_compatible(
         ]
         _check_keys(claim, share, others)
         _check_share_id(claim, share, others)
-        _check_capacity(claim, share, others, capacities[share.device])
+        _check_capacity(claim, share, others, capacities[share.device], driver)
 
 
 def _check_keys(claim: PreparedClaim, share: Share, others: Sequence[Holder]) -> None:
@@ -59,10 +62,11 @@ def _check_share_id(claim: PreparedClaim, share: Share, others: Sequence[Holder]
 
 
 def _check_capacity(
-    claim: PreparedClaim, share: Share, others: Sequence[Holder], capacity: Mapping[str, str]
+    claim: PreparedClaim, share: Share, others: Sequence[Holder], capacity: Mapping[str, str], driver: str
 ) -> None:
+    shares = (share, *(other for _, other in others))
     for name, size in capacity.items():
-        used = sum(_amount(each.consumed.get(name)) for each in (share, *(other for _, other in others)))
+        used = sum(_amount(capacity_names.find(each.consumed, name, driver)) for each in shares)
         if used > _amount(size):
             raise IncompatibleError(
                 f"insufficient {name} on device {share.device}, in use by {_count(others, claim)}",

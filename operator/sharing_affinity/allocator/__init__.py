@@ -1,8 +1,8 @@
-"""The device search: which devices of one node a pod's claims get, equal to upstream's allocator of 1.37.
+"""The device search: which devices of one node a pod's claims get, equal to upstream's allocator.
 
 ``search`` solves a :class:`Problem` against the ledger, and ``result`` turns the solution into
-``status.allocation``. Not implemented, and refused with a message: derived attributes, list attributes,
-compatibility groups, node-allocatable mappings, optional node operations, shared consumable capacity.
+``status.allocation``. Not implemented, and refused with a message: derived attributes, compatibility groups,
+node-allocatable mappings, shared consumable capacity.
 """
 
 from sharing_affinity.allocator.model import Abort as Abort

@@ -1,9 +1,11 @@
-"""How much capacity a request consumes on a device (KEP-5075), by upstream's arithmetic of 1.37.
+"""How much capacity a request consumes on a device (KEP-5075), by upstream's arithmetic.
 
 For each capacity of the device, a request consumes the amount that it names, rounded by the request policy;
 otherwise the default of the policy; otherwise the whole capacity. Amounts are exact. Only steps are computed
 in int64, like upstream: in thousandths if all values are whole thousandths, otherwise in whole units. An
 amount that does not fit into int64 makes the node unsuitable, not only the device.
+
+Since 1.38 a request may spell a capacity differently than the device, and admin access consumes nothing.
 """
 
 from __future__ import annotations
@@ -11,14 +13,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from sharing_affinity.api import Quantity, quantity
+from sharing_affinity.api import Device, Quantity, RequestSpec, quantity
+from sharing_affinity.api.capacity_names import other_spelling
+from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.slices import Capacity, RequestPolicy
 
 Amounts = Mapping[str, Quantity]
 
 
 class CapacityError(Exception):
-    """The consumed amount does not fit into int64, or is negative."""
+    """The consumed amount does not fit into int64, or is negative, or a request names a capacity twice."""
 
 
 class Demand(NamedTuple):
@@ -26,6 +30,38 @@ class Demand(NamedTuple):
 
     amounts: Amounts
     problem: str = ""
+
+
+def of_request(spec: RequestSpec, device: Device, driver: str, version: KubernetesVersion) -> Demand:
+    """The demand of a request on a device, as this version computes it. Raises :class:`CapacityError`."""
+    if version < V1_38:
+        return demand(spec.capacity, device.capacity)
+    capacities = device.distinct_capacity or device.capacity
+    requested = as_published(spec.capacity, capacities, driver)
+    if requested.keys() <= capacities.keys():
+        for name, amount in requested.items():
+            if amount.nano < 0:
+                raise CapacityError(f"capacity {name}: the amount {amount} is negative")
+        if spec.admin:
+            short = fits(requested, capacities)
+            return Demand({}, f"has less than {requested[short]} of {short}" if short else "")
+    return demand(requested, capacities)
+
+
+def as_published(requested: Amounts, capacities: Mapping[str, Capacity], driver: str) -> Amounts:
+    """Spell the names of a request as the device does. Raises :class:`CapacityError`."""
+    if requested.keys() <= capacities.keys():
+        return requested
+    spelt = {}
+    for name, amount in requested.items():
+        other = other_spelling(name, driver)
+        if name in capacities or other not in capacities:
+            spelt[name] = amount
+        elif other in requested:
+            raise CapacityError(f"one request has the capacity {other} twice, also as {name}")
+        else:
+            spelt[other] = amount
+    return spelt
 
 
 def demand(requested: Amounts, capacities: Mapping[str, Capacity]) -> Demand:
@@ -46,12 +82,12 @@ def demand(requested: Amounts, capacities: Mapping[str, Capacity]) -> Demand:
 
 def fits(amounts: Amounts, capacities: Mapping[str, Capacity], *used: Amounts) -> str:
     """The first capacity that is too small for ``amounts`` beside ``used``; empty if all fit."""
-    for name, capacity in capacities.items():
-        total = amounts[name].nano
+    for name, amount in amounts.items():
+        total = amount.nano
         for consumed in used:
             if name in consumed:
                 total += consumed[name].nano
-        if total > capacity.value.nano:
+        if total > capacities[name].value.nano:
             return name
     return ""
 

@@ -12,6 +12,8 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Quantity, RequestSpec
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
+from sharing_affinity.api.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.extraction import ClaimError, Extraction, SliceError, Withheld
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import Pool, PoolDevice
@@ -91,7 +93,8 @@ class Problem(NamedTuple):
     """The input of a search, beside the ledger.
 
     With ``pack``, devices with a compatible lock are tried first. ``unsettled`` are devices that were tainted
-    too recently, with the time from which they can be used.
+    too recently, with the time from which they can be used. ``node_features`` are those that the kubelet
+    declares.
     """
 
     claims: tuple[Claim, ...]
@@ -100,3 +103,10 @@ class Problem(NamedTuple):
     pack: bool
     keys: RequestKeys
     unsettled: Mapping[DeviceId, float]
+    version: KubernetesVersion = DEFAULT_VERSION
+    node_features: frozenset[str] = frozenset()
+
+    def lacks_feature_for(self, candidate: Candidate) -> bool:
+        """Whether the device has skipNodeOperations, and the kubelet does not know this field."""
+        skips = candidate.entry.slice.skip_node_operations
+        return bool(skips) and OPTIONAL_NODE_OPERATIONS not in self.node_features

@@ -1,6 +1,6 @@
 """Turns a solution into ``status.allocation``.
 
-Configs and node selectors are those of kube-scheduler 1.37: first the configs of the DeviceClasses, each with
+Configs and node selectors are those of kube-scheduler: first the configs of the DeviceClasses, each with
 the names of its requests; then the configs of the claim that apply to a chosen request. A list that would
 name every request is left out, because an empty list means all. An allocation of devices of one node selects
 that node by name. Without that, the API server does not let the driver of the node write the device status.
@@ -50,6 +50,8 @@ def _result(chosen: Chosen, new_uuid: Callable[[], str]) -> dict[str, Any]:
         result["bindingConditions"] = list(published.binding_conditions)
     if published.binding_failure_conditions:
         result["bindingFailureConditions"] = list(published.binding_failure_conditions)
+    if skipped := chosen.candidate.entry.slice.skip_node_operations:
+        result["skipNodeOperations"] = list(skipped)
     if chosen.share:
         result["shareID"] = new_uuid()
         if chosen.consumed:

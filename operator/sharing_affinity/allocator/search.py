@@ -1,5 +1,4 @@
-"""The device search: upstream's structured allocator of 1.37, depth first with backtracking, plus sharing
-affinity.
+"""The device search: upstream's structured allocator, depth first with backtracking, plus sharing affinity.
 
 A device is refused for its lock in `Search._lock`. A device of an affinity pool is accepted only if the claim
 has a value for every key, and the device is clean or locked to the same values. Both existing claims and the
@@ -24,6 +23,7 @@ from sharing_affinity.allocator.capacity import CapacityError, Demand
 from sharing_affinity.allocator.model import Abort, Candidate, Chosen, Leaf, NodeError, Problem, Solution
 from sharing_affinity.allocator.transaction import Transaction
 from sharing_affinity.api import KeyMap, Quantity, names
+from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.extraction import ClaimError, Extracted, SliceError
 from sharing_affinity.locks import DeviceId, Ledger, LockState
 from sharing_affinity.pools import Pool
@@ -48,10 +48,12 @@ class Search:
         self._tx = Transaction()
         self._results: list[list[Chosen]] = [[] for _ in problem.claims]
         self._taken: dict[DeviceId, frozenset[int]] = {}
+        self._watched: dict[DeviceId, frozenset[int]] = {}
+        """As ``_taken``, the claims on each exclusive device: those that only watch it."""
         self._shares: dict[DeviceId, Mapping[str, Quantity]] = {}
         self._locks: dict[DeviceId, KeyMap] = {}
         self._counters: dict[tuple[tuple[str, str], str, str], Quantity] = {}
-        self._attributes: dict[tuple[int, int], tuple[constraints.AttributeValue, ...]] = {}
+        self._attributes: dict[tuple[int, int], constraints.Values] = {}
         self._selected: dict[tuple[int, int], Leaf] = {}
         self._available: dict[tuple[str, str], dict[tuple[str, str], Quantity]] = {}
         self._demands: dict[tuple[int, int], Demand] = {}
@@ -79,7 +81,7 @@ class Search:
         """A failed search leaves no tentative state. Anything left is a defect that would give wrong
         answers."""
         state = (self._taken, self._shares, self._locks, self._counters, self._attributes, self._selected)
-        if any(state) or any(self._results):
+        if any(state) or self._watched or any(self._results):
             raise AssertionError("a failed search left tentative state")
 
     def _check_sizes(self) -> None:
@@ -188,6 +190,8 @@ class Search:
         admin, device = leaf.spec.admin, candidate.entry.device
         occupancy = self._ledger.occupancy(candidate.id)
         taken = self._taken.get(candidate.id, frozenset())
+        if self._watched and leaf.claim in self._watched.get(candidate.id, ()):
+            return False
         if admin:
             if leaf.claim in taken:
                 return False
@@ -200,10 +204,16 @@ class Search:
         if demand.problem:
             return False
         before = self._shares.get(candidate.id)
-        if not admin and capacity.fits(
+        full = not admin and capacity.fits(
             demand.amounts, device.capacity, occupancy.consumed, before or _NOTHING
-        ):
+        )
+        # In mode All a broken constraint is an error, also on a full device.
+        if full and not leaf.all_devices:
             return False
+        if candidate.entry.slice.skip_node_operations and self._problem.lacks_feature_for(candidate):
+            return False
+        if admin and self._problem.version >= V1_38:
+            return self._watch(leaf, candidate)
         keys: KeyMap = ()
         if candidate.pool.affinity and not admin:
             found = self._lock(leaf, candidate)
@@ -213,7 +223,7 @@ class Search:
         shared_already = device.allow_multiple and (occupancy.shared or before is not None)
         if device.counters and not shared_already and not self._draw_counters(candidate):
             return False
-        if self._is_repelled(leaf, candidate) or not self._satisfy_constraints(leaf, candidate):
+        if self._is_repelled(leaf, candidate) or not self._satisfy_constraints(leaf, candidate) or full:
             return False
         if device.allow_multiple:
             if not admin:
@@ -225,11 +235,24 @@ class Search:
         self._tx.append(self._results[leaf.claim], chosen)
         return True
 
+    def _watch(self, leaf: Leaf, candidate: Candidate) -> bool:
+        """Choose a device for admin access as 1.38 does: without counters or a share, and open to the pod's
+        other claims."""
+        if self._is_repelled(leaf, candidate) or not self._satisfy_constraints(leaf, candidate):
+            return False
+        if not candidate.entry.device.allow_multiple:
+            claims = self._watched.get(candidate.id, frozenset())
+            self._tx.put(self._watched, candidate.id, claims | {leaf.claim})
+        self._tx.append(self._results[leaf.claim], Chosen(leaf, candidate, False, _NOTHING, ()))
+        return True
+
     def _demand(self, leaf: Leaf, candidate: Candidate) -> Demand:
         key = (id(leaf.spec), id(candidate.entry.device.capacity))
         found = self._demands.get(key)
         if found is None:
-            found = capacity.demand(leaf.spec.capacity, candidate.entry.device.capacity)
+            found = capacity.of_request(
+                leaf.spec, candidate.entry.device, candidate.id[0], self._problem.version
+            )
             self._demands[key] = found
         return found
 
@@ -266,12 +289,13 @@ class Search:
         for index, constraint in enumerate(claim.constraints):
             if not constraints.covers(constraint, leaf.name):
                 continue
-            value = constraints.lookup(
-                candidate.entry.device.attributes, candidate.pool.driver, constraint.attribute
-            )
+            device, version = candidate.entry.device, self._problem.version
+            own = constraints.lookup(device.attributes, candidate.pool.driver, constraint.attribute, version)
+            if not own and device.unsupported:
+                continue  # an ordinary device whose unknown fields may have the attribute
             key = (leaf.claim, index)
-            values = constraints.admit(constraint, self._attributes.get(key, ()), value)
-            if values is None:
+            values = constraints.admit(constraint, self._attributes.get(key), own)
+            if not values:
                 if leaf.all_devices:
                     # Mode All needs this device, so no other choice can satisfy the constraint.
                     raise NodeError(

@@ -64,10 +64,10 @@ class Selectors:
             program = self._environment.compile(expression, output="bool")
         except CelError as error:
             return f"CEL compile error: {error}", 0
-        try:
-            variable = device_variable(driver, device.attributes, device.capacity_json, device.allow_multiple)
-        except CelError as error:
-            return f"CEL runtime error: {error}", 0
+        # An attribute of an unknown type must not fail the selectors for the devices of other drivers.
+        variable = device_variable(
+            driver, device.attributes, device.capacity_json, device.allow_multiple, lazy=True
+        )
         outcome = program.run({"device": variable}, cost_limit=names.POOL_COST_BUDGET)
         if outcome.error is not None:
             return f"CEL runtime error: {outcome.error}", outcome.cost

@@ -100,6 +100,7 @@ class Allocation:
     timestamp: str
     binding_conditions: bool = False
     unsupported: tuple[str, ...] = ()
+    skips_node_operations: bool = False
 
     @property
     def node(self) -> str | None:
@@ -293,6 +294,7 @@ def _allocation(reader: Reader) -> Allocation:
             *(path for result in results for path in result.unknown(*_RESULT_FIELDS)),
             *(path for _, paths in configs for path in paths),
         ),
+        skips_node_operations=any(r.items("skipNodeOperations") for r in results),
     )
 
 

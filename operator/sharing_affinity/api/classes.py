@@ -54,8 +54,10 @@ def read_selectors(reader: Reader, unsupported: list[str]) -> tuple[str, ...]:
         if cel is None:
             unsupported.append(selector.path)
             continue
-        unsupported.extend(cel.unknown("expression"))
-        found.append(sys.intern(cel.text("expression", None)))
+        unknown = cel.unknown("expression")
+        unsupported.extend(unknown)
+        if cel.has("expression") or not unknown:
+            found.append(sys.intern(cel.text("expression", None)))
     return tuple(found)
 
 
@@ -86,7 +88,9 @@ def parse_class(raw: object) -> DeviceClass:
     """A DeviceClass v1. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, "DeviceClass")
     spec = root.obj("spec")
-    unsupported = list(spec.unknown("selectors", "config", "extendedResourceName", "suitableNodes"))
+    # extendedResourceRequest concerns only the claims that kube-scheduler makes for extended resources.
+    known = ("selectors", "config", "extendedResourceName", "extendedResourceRequest", "suitableNodes")
+    unsupported = list(spec.unknown(*known))
     return DeviceClass(
         meta=read_meta(root),
         selectors=read_selectors(spec, unsupported),

@@ -296,6 +296,11 @@ class Cause(Enum):
         "wait a few seconds",
         Actor.NOBODY,
     )
+    NODE_OPERATIONS = (
+        "device has skipNodeOperations, but the node does not declare the feature DRAOptionalNodeOperations",
+        "upgrade the kubelet to Kubernetes 1.38, or turn the feature gate on there",
+        Actor.ADMINISTRATOR,
+    )
     DEVICE_TAINT = (
         "device has untolerated taint {taint}",
         "tolerate it in the claim, or remove it",

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import Final, NamedTuple
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final, NamedTuple
 
 _VERSION: Final = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})(?:\.[0-9]+)?(?:\+|[-+][0-9A-Za-z._+-]+)?")
 
@@ -22,6 +24,7 @@ OLDEST_VERSION: Final = KubernetesVersion(1, 36)
 """The first release with consumable capacity on by default."""
 DEFAULT_VERSION: Final = KubernetesVersion(1, 37)
 """The version to follow if there is no server to ask."""
+V1_38: Final = KubernetesVersion(1, 38)
 
 
 def parse_kubernetes_version(text: str) -> KubernetesVersion:
@@ -33,3 +36,14 @@ def parse_kubernetes_version(text: str) -> KubernetesVersion:
     if version < OLDEST_VERSION:
         raise ValueError(f"Kubernetes {version} is not supported; {OLDEST_VERSION} or newer is needed")
     return version
+
+
+def version_of_server(answer: Mapping[str, Any]) -> KubernetesVersion:
+    """The version in an answer of ``/version``, or the default if it has no supported one.
+
+    An emulated version does not count. It sets feature gates, and the allocator differs without any gate.
+    """
+    for text in (f"{answer.get('major')}.{answer.get('minor')}", str(answer.get("gitVersion"))):
+        with suppress(ValueError):
+            return parse_kubernetes_version(text)
+    return DEFAULT_VERSION

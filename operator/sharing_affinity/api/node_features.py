@@ -1,6 +1,6 @@
 """The features that a kubelet declares, and those that kube-scheduler's NodeDeclaredFeatures wants for a pod.
 
-The rules are those of 1.37. They hold for 1.36, whose pods have no bindMountOptions.
+The rules are those of 1.38. They hold for older versions, whose pods lack the newer fields.
 """
 
 from __future__ import annotations
@@ -8,6 +8,9 @@ from __future__ import annotations
 from typing import Final
 
 from sharing_affinity.api.reader import Reader, once
+
+OPTIONAL_NODE_OPERATIONS: Final = "DRAOptionalNodeOperations"
+"""The feature that devices with skipNodeOperations need."""
 
 read_declared: Final = once(
     lambda status: frozenset(status.texts("declaredFeatures")), only={"declaredFeatures": None}
@@ -19,10 +22,22 @@ def read_needed(spec: Reader) -> frozenset[str]:
     needed = set()
     if spec.flag("hostNetwork") and spec.has("hostUsers") and not spec.flag("hostUsers"):
         needed.add("UserNamespacesHostNetworkSupport")
+    if spec.text("podNetwork") == "Isolated":
+        needed.add("NetworkIsolatedPods")
+    if spec.obj("resources").obj("limits").has("pids"):
+        needed.add("PerPodPIDLimit")
+    contexts = [spec.obj("securityContext")]
     for field in ("containers", "initContainers", "ephemeralContainers"):
         for container in spec.each(field):
             if any(r.text("action") == "RestartAllContainers" for r in container.each("restartPolicyRules")):
                 needed.add("RestartAllContainersOnContainerExits")
             if any(mount.items("bindMountOptions") for mount in container.each("volumeMounts")):
                 needed.add("VolumeBindMountOptions")
+            if container.has("hostCgroupNamespace"):
+                needed.add("CgroupNamespacesSupport")
+            contexts.append(container.obj("securityContext"))
+    if any(context.obj("cgroupOptions").has("mountMode") for context in contexts):
+        needed.add("CgroupOptions")
+    if any(context.obj("seccompProfile").text("type") == "OCI" for context in contexts):
+        needed.add("SecurityProfileOCI")
     return frozenset(needed)

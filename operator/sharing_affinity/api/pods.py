@@ -21,6 +21,7 @@ from sharing_affinity.api.affinity import (
     read_required_terms,
     read_spread,
 )
+from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.node_features import read_needed
 from sharing_affinity.api.nodes import PodToleration
@@ -97,6 +98,8 @@ class Pod:
     """Kind and name of the ReplicaSet, StatefulSet or ReplicationController that controls the pod."""
     started: str = ""
     """The startTime as text, which can be sorted."""
+    counts: tuple[PodResources, PodResources] | None = None
+    """Only if they differ: the resources as counted before Kubernetes 1.38, and since (`counted_by`)."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -114,7 +117,7 @@ def parse_pod(raw: object) -> Pod:
     unsupported: list[str] = []
     scheduled, refusal = _scheduling(status)
     labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
-    resources, host_ports, features = _read_containers(root)
+    resources, counts, host_ports, features = _read_containers(root)
     node_selector, tolerations = _read_node_rules(spec)
     affinity = _read_affinity(spec, labels)
     return Pod(
@@ -151,7 +154,17 @@ def parse_pod(raw: object) -> Pod:
         scored_requests=resources.scored_bound if node else resources.scored_pending,
         owner=_owner(metadata),
         started=shared(status.text("startTime")),
+        counts=counts,
     )
+
+
+def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:
+    """The pod with the requests that the kube-scheduler of this version counts."""
+    if pod.counts is None:
+        return pod
+    resources = pod.counts[version >= V1_38]
+    scored = resources.scored_bound if pod.node_name else resources.scored_pending
+    return replace(pod, requests=resources.requests, scored_requests=scored)
 
 
 _SHARED: Final = (
@@ -173,13 +186,21 @@ def with_parts_of(before: Pod, pod: Pod) -> Pod:
     return replace(pod, **kept) if kept else pod
 
 
-def _containers(pod: Reader) -> tuple[PodResources, tuple[HostPort, ...], frozenset[str]]:
-    spec = pod.obj("spec")
-    return read_resources(spec, pod.obj("status")), _host_ports(spec), read_needed(spec)
+def _containers(
+    pod: Reader,
+) -> tuple[PodResources, tuple[PodResources, PodResources] | None, tuple[HostPort, ...], frozenset[str]]:
+    spec, status = pod.obj("spec"), pod.obj("status")
+    resources = newer = read_resources(spec, status)
+    if spec.has("overhead") or spec.has("resources"):
+        newer = read_resources(spec, status, V1_38)
+    return resources, None if newer == resources else (resources, newer), _host_ports(spec), read_needed(spec)
 
 
 _CONTAINER: Final[Fields] = {
-    **dict.fromkeys(("name", "resources", "ports", "restartPolicy", "restartPolicyRules")),
+    **dict.fromkeys(
+        ("name", "resources", "ports", "restartPolicy", "restartPolicyRules", "hostCgroupNamespace")
+    ),
+    "securityContext": dict.fromkeys(("cgroupOptions", "seccompProfile")),
     "volumeMounts": {"bindMountOptions": None},
 }
 _SIZE: Final[Fields] = dict.fromkeys(("name", "resources", "allocatedResources"))
@@ -188,11 +209,12 @@ _read_containers: Final = once(
     only={
         "spec": {
             **dict.fromkeys(("containers", "initContainers", "ephemeralContainers"), _CONTAINER),
-            **dict.fromkeys(("resources", "overhead", "hostNetwork", "hostUsers")),
+            **dict.fromkeys(("resources", "overhead", "hostNetwork", "hostUsers", "podNetwork")),
+            "securityContext": {"seccompProfile": None},
         },
         "status": {
             **dict.fromkeys(("containerStatuses", "initContainerStatuses"), _SIZE),
-            **dict.fromkeys(("resources", "allocatedResources")),
+            **dict.fromkeys(("resources", "allocatedResources", "extraNodeAllocatableResources")),
             "conditions": dict.fromkeys(("type", "reason")),
         },
     },

@@ -1,9 +1,10 @@
-"""The resources of a pod, as kube-scheduler 1.37 counts them.
+"""The resources of a pod, as kube-scheduler counts them.
 
 Amounts of cpu are in thousandths, all others in whole units, both rounded up.
 
 During a resize a pod has three sizes: the spec, what the kubelet has admitted, and what the containers have.
-The largest counts. If the resize is infeasible, the spec does not count.
+The largest counts. If the resize is infeasible, the spec does not count. The sizes that the kubelet reports
+for the whole pod include its overhead, which kube-scheduler counts twice before 1.38.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.reader import Reader
 
 Amounts = Mapping[str, int]
@@ -22,6 +24,7 @@ _NOTHING: Final[Amounts] = MappingProxyType({})
 _NO_STATUS: Final = Reader({}, "status", ("Pod", "", ""))
 _UNSTATED: Final = {"cpu": 100, "memory": 200 << 20}
 """What a container without a request counts for in scores."""
+_ONLY_LIMITS: Final = ("swap", "pids")
 
 
 class PodResources(NamedTuple):
@@ -40,9 +43,11 @@ def read_amounts(reader: Reader) -> dict[str, int]:
     return found
 
 
-def read_resources(spec: Reader, status: Reader) -> PodResources:
-    requests = _requests(spec, status, _NOTHING)
-    scored = _requests(spec, status, _UNSTATED)
+def read_resources(
+    spec: Reader, status: Reader, version: KubernetesVersion = DEFAULT_VERSION
+) -> PodResources:
+    requests = _requests(spec, status, _NOTHING, version)
+    scored = _requests(spec, status, _UNSTATED, version)
     pending = bound = (scored.get("cpu", 0), scored.get("memory", 0))
     if _pod_level(spec):
         # In the sum of a node, one request for a resource is enough for such a pod.
@@ -55,21 +60,32 @@ def pod_requests(spec: Reader) -> dict[str, int]:
     return dict(read_resources(spec, _NO_STATUS).requests)
 
 
-def _requests(spec: Reader, status: Reader, unstated: Amounts) -> Amounts:
+def _requests(spec: Reader, status: Reader, unstated: Amounts, version: KubernetesVersion) -> Amounts:
     """Count containers and overhead. Pod-level requests replace those of the containers."""
     infeasible = any(
         (c.text("type"), c.text("reason")) == ("PodResizePending", "Infeasible")
         for c in status.each("conditions")
     )
-    wanted = _NOTHING if infeasible else _containers(spec, _stated, unstated)
-    reported = _admitted(status), _applied(status)
+    wanted = _NOTHING if infeasible else _sum(_containers(spec, _stated, unstated), _extra(status))
+    overhead = read_amounts(spec.obj("overhead"))
+    reported = [_admitted(status), _applied(status)]
+    if version >= V1_38:
+        reported = [{n: max(0, a - overhead.get(n, 0)) for n, a in size.items()} for size in reported]
     sizes = reported if all(reported) else _reported_by_containers(spec, status, unstated, infeasible)
     total = _largest(wanted, *sizes)
     pod_level = _pod_level(spec)
-    if pod_level and status.has("resources"):
+    if pod_level and (status.has("resources") or (version >= V1_38 and status.has("allocatedResources"))):
         pod_level = _largest(_NOTHING if infeasible else pod_level, *reported)
     total.update((name, amount) for name, amount in pod_level.items() if _is_pod_level(name))
-    return _sum(total, read_amounts(spec.obj("overhead")))
+    return _sum(total, overhead)
+
+
+def _extra(status: Reader) -> Amounts:
+    """The resources of the node that the devices of the pod take."""
+    for entry in status.each("extraNodeAllocatableResources"):
+        if not entry.text("containerName"):
+            return read_amounts(entry.obj("requests"))
+    return _NOTHING
 
 
 def _reported_by_containers(
@@ -89,7 +105,7 @@ def _reported_by_containers(
     def applied(container: Reader) -> Amounts:
         return _applied(statuses.get(container.text("name"), _NO_STATUS)) or admitted(container)
 
-    return _containers(spec, admitted, unstated), _containers(spec, applied, unstated)
+    return _sum(_containers(spec, admitted, unstated), _extra(status)), _containers(spec, applied, unstated)
 
 
 def _containers(spec: Reader, size: Callable[[Reader], Amounts], unstated: Amounts) -> Amounts:
@@ -108,7 +124,11 @@ def _containers(spec: Reader, size: Callable[[Reader], Amounts], unstated: Amoun
 def _stated(container: Reader) -> Amounts:
     resources = container.obj("resources")
     # Admission sets missing requests to the limits. Files for simulate have not been through admission.
-    return read_amounts(resources.obj("limits")) | read_amounts(resources.obj("requests"))
+    return _limits(resources) | read_amounts(resources.obj("requests"))
+
+
+def _limits(resources: Reader) -> dict[str, int]:
+    return {n: amount for n, amount in read_amounts(resources.obj("limits")).items() if n not in _ONLY_LIMITS}
 
 
 def _admitted(status: Reader) -> Amounts:
@@ -121,7 +141,7 @@ def _applied(status: Reader) -> Amounts:
 
 def _pod_level(spec: Reader) -> Amounts:
     resources = spec.obj("resources")
-    found = read_amounts(resources.obj("limits"))
+    found = _limits(resources)
     if found:
         # For CPU and memory, admission prefers the requests of the containers to the limit of the pod.
         found |= {n: a for n, a in _containers(spec, _stated, _NOTHING).items() if n in ("cpu", "memory")}

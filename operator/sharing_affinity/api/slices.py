@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from hashlib import blake2b
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
+from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.extractors import Extractor, read_extractors
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.quantity import ZERO, Quantity
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector, unknown_in_node_selector
 from sharing_affinity.api.taints import Taint, read_taint
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +36,10 @@ class RequestPolicy:
 class Capacity:
     value: Quantity
     policy: RequestPolicy | None
+
+
+_UNREAD: Final = Capacity(ZERO, None)
+_UNREAD_SET: Final[tuple[str, Mapping[str, Quantity]]] = ("", {})
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +70,9 @@ class Device:
     binding_failure_conditions: tuple[str, ...]
     content: bytes
     unsupported: tuple[str, ...] = ()
+    distinct_capacity: Mapping[str, Capacity] | None = None
+    """Only if a capacity is published with and without the driver's domain: ``capacity`` without the short
+    names, as Kubernetes 1.38 reads it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,16 +92,25 @@ class ResourceSlice:
     counter_sets: tuple[tuple[str, Mapping[str, Quantity]], ...]
     extractors: tuple[Extractor, ...] = ()
     unsupported: tuple[str, ...] = ()
+    skip_node_operations: tuple[str, ...] = ()
+    """The calls to the driver that the kubelet leaves out."""
+
+    def unknown_fields(self) -> tuple[str, ...]:
+        """The unsupported fields of the slice and of its devices."""
+        return (*self.unsupported, *(path for device in self.devices for path in device.unsupported))
 
 
 _SLICE_FIELDS: Final = (
     "driver", "pool", "nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection", "devices",
-    "sharedCounters", "sharingAffinity",
+    "sharedCounters", "sharingAffinity", "skipNodeOperations",
 )  # fmt: skip
 _DEVICE_FIELDS: Final = (
     "name", "attributes", "capacity", "allowMultipleAllocations", "taints", "consumesCounters", "nodeName",
     "nodeSelector", "allNodes", "bindsToNode", "bindingConditions", "bindingFailureConditions",
 )  # fmt: skip
+ATTRIBUTE_TYPES: Final = {"string": str, "int": int, "bool": bool, "version": str}
+"""The fields for the value of an attribute. Each has a plural for a list of values."""
+_ATTRIBUTE_FIELDS: Final = (*ATTRIBUTE_TYPES, *(f"{kind}s" for kind in ATTRIBUTE_TYPES))
 
 
 def parse_slice(raw: object) -> ResourceSlice:
@@ -100,47 +119,59 @@ def parse_slice(raw: object) -> ResourceSlice:
     spec = root.obj("spec")
     pool = spec.obj("pool")
     unsupported = [*spec.unknown(*_SLICE_FIELDS), *pool.unknown("name", "generation", "resourceSliceCount")]
+    meta, driver = read_meta(root), sys.intern(spec.text("driver", None))
     return ResourceSlice(
-        meta=read_meta(root),
-        driver=sys.intern(spec.text("driver", None)),
+        meta=meta,
+        driver=driver,
         pool=sys.intern(pool.text("name", None)),
         generation=pool.integer("generation"),
-        count=pool.integer("resourceSliceCount", None),
+        count=pool.integer("resourceSliceCount", 0 if unsupported else None),
         node_name=sys.intern(spec.text("nodeName")),
         node_selector=_node_selector(spec, unsupported),
         all_nodes=spec.flag("allNodes"),
         per_device=spec.flag("perDeviceNodeSelection"),
-        devices=spec.many("devices", _device),
-        counter_sets=spec.many("sharedCounters", lambda r: _counter_set(r, unsupported)),
+        devices=spec.many("devices", lambda r: _device(r, driver)),
+        counter_sets=spec.many("sharedCounters", lambda r: _part(_counter_set, r, unsupported, _UNREAD_SET)),
         extractors=read_extractors(spec, unsupported),
         unsupported=tuple(unsupported),
+        skip_node_operations=spec.texts("skipNodeOperations"),
     )
 
 
-def _device(reader: Reader) -> Device:
+def _part(read: Callable[[Reader, list[str]], T], reader: Reader, unsupported: list[str], unread: T) -> T:
+    """Read a part of a slice. One with unknown fields need not have the form that this version expects."""
+    before = len(unsupported)
+    try:
+        return read(reader, unsupported)
+    except BadObject:
+        if len(unsupported) == before:
+            raise
+        return unread
+
+
+def _device(reader: Reader, driver: str) -> Device:
     unsupported = list(reader.unknown(*_DEVICE_FIELDS))
     attributes, capacity = reader.obj("attributes"), reader.obj("capacity")
     for name in attributes.data:
         unsupported.extend(_check_attribute(attributes.obj(str(name))))
     for taint in reader.each("taints"):
         unsupported.extend(taint.unknown("key", "value", "effect", "timeAdded"))
-    counters = []
-    for use in reader.each("consumesCounters"):
-        unsupported.extend(use.unknown("counterSet", "counters"))
-        counters.append(CounterUse(use.text("counterSet", None), _counters(use, unsupported)))
+    counters = reader.many("consumesCounters", lambda r: _part(_use, r, unsupported, CounterUse("", {})))
+    capacities = {
+        sys.intern(str(name)): _part(_capacity, capacity.obj(str(name)), unsupported, _UNREAD)
+        for name in capacity.data
+    }
     conditions = reader.texts("bindingConditions") if reader.has("bindingConditions") else None
     allow_multiple = reader.flag("allowMultipleAllocations")
     visible = (attributes.data, capacity.data, allow_multiple)
     return Device(
-        name=sys.intern(reader.text("name", None)),
+        name=sys.intern(reader.text("name", reader.path if unsupported else None)),
         attributes=attributes.data,
         capacity_json=capacity.data,
-        capacity={
-            sys.intern(str(name)): _capacity(capacity.obj(str(name)), unsupported) for name in capacity.data
-        },
+        capacity=capacities,
         allow_multiple=allow_multiple,
         taints=reader.many("taints", read_taint),
-        counters=tuple(counters),
+        counters=counters,
         node_name=sys.intern(reader.text("nodeName")),
         node_selector=_node_selector(reader, unsupported),
         all_nodes=reader.flag("allNodes"),
@@ -149,7 +180,13 @@ def _device(reader: Reader) -> Device:
         binding_failure_conditions=reader.texts("bindingFailureConditions"),
         content=_digest(visible),
         unsupported=tuple(unsupported),
+        distinct_capacity=_distinct(capacities, driver) if len(capacities) > 1 else None,
     )
+
+
+def _distinct(capacities: Mapping[str, Capacity], driver: str) -> Mapping[str, Capacity] | None:
+    kept = {name: capacity for name, capacity in capacities.items() if f"{driver}/{name}" not in capacities}
+    return kept if len(kept) < len(capacities) else None
 
 
 def _digest(value: object) -> bytes:
@@ -158,18 +195,30 @@ def _digest(value: object) -> bytes:
 
 def _check_attribute(attribute: Reader) -> tuple[str, ...]:
     """Check the value of an attribute. Unknown types are reported as unsupported."""
-    unknown = attribute.unknown("string", "int", "bool", "version")
-    present = [kind for kind in ("string", "int", "bool", "version") if attribute.has(kind)]
+    unknown = attribute.unknown(*_ATTRIBUTE_FIELDS)
+    present = [k for k, value in attribute.data.items() if k in _ATTRIBUTE_FIELDS and value not in (None, [])]
     if len(present) != 1 and not unknown:
         raise attribute.fail("", "has not exactly one value")
     for kind in present:
-        if kind == "int":
-            attribute.integer(kind)
-        elif kind == "bool":
-            attribute.flag(kind)
-        else:
-            attribute.text(kind)
+        if kind in ATTRIBUTE_TYPES:
+            _check_value(attribute, kind, ATTRIBUTE_TYPES[kind])
+            continue
+        values = {f"{kind}[{index}]": value for index, value in enumerate(attribute.items(kind))}
+        items = Reader(values, attribute.path, attribute.document)
+        for key in values:
+            if not items.has(key):
+                raise items.fail(key, "is null")
+            _check_value(items, key, ATTRIBUTE_TYPES[kind[:-1]])
     return unknown
+
+
+def _check_value(reader: Reader, key: str, expected: type) -> None:
+    if expected is int:
+        reader.integer(key)
+    elif expected is bool:
+        reader.flag(key)
+    else:
+        reader.text(key)
 
 
 def _node_selector(reader: Reader, unsupported: list[str]) -> NodeSelector | None:
@@ -185,16 +234,20 @@ def _counter_set(reader: Reader, unsupported: list[str]) -> tuple[str, dict[str,
     return reader.text("name", None), _counters(reader, unsupported)
 
 
+def _use(reader: Reader, unsupported: list[str]) -> CounterUse:
+    unsupported.extend(reader.unknown("counterSet", "counters"))
+    return CounterUse(reader.text("counterSet", None), _counters(reader, unsupported))
+
+
 def _counters(reader: Reader, unsupported: list[str]) -> dict[str, Quantity]:
     counters = reader.obj("counters")
     return {sys.intern(str(name)): _value(counters.obj(str(name)), unsupported) for name in counters.data}
 
 
 def _value(reader: Reader, unsupported: list[str], *known: str) -> Quantity:
-    """The value of a counter or capacity. An unknown field may stand in its place."""
-    unknown = reader.unknown("value", *known)
-    unsupported.extend(unknown)
-    return ZERO if unknown and not reader.has("value") else reader.quantity("value")
+    """The value of a counter or capacity."""
+    unsupported.extend(reader.unknown("value", *known))
+    return reader.quantity("value")
 
 
 def _capacity(reader: Reader, unsupported: list[str]) -> Capacity:

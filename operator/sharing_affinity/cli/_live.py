@@ -33,6 +33,7 @@ async def load(
     learnt = leader.options if leader else None
     if leader and learnt and not leader.leads:
         learnt = replace(learnt, fence_settle=0.0)  # nobody waits for a taint
+    learnt = await leadership.for_server(client, learnt or Options(fence_settle=0.0))
     nodes = offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
     simulation = of_objects([*sight.objects, *nodes], simulate.options_of(args, learnt), client.server_time)
     simulation.outage = leadership.outage(leader)

@@ -182,7 +182,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.runtime.settings import Settings
 
     try:
-        gates = parse_gates(args.feature_gates)
+        gates: dict[str, Any] = parse_gates(args.feature_gates)
         settings = Settings(
             engine=Options(
                 **gates,

@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Any
 
 from sharing_affinity.allocator import Selectors
-from sharing_affinity.api import BadObject, Claim, DeviceClass, Record
+from sharing_affinity.api import BadObject, Claim, DeviceClass, KubernetesVersion, Record
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
@@ -91,6 +91,15 @@ class Engine:
         another UID. A claim with an allocation ends its assumption.
         """
         return self._note(self._state.observe(event, now))
+
+    def follow(self, version: KubernetesVersion, now: float = 0.0) -> Changes:
+        """Allocate as this version of Kubernetes from now on, and decide on every pending pod again."""
+        if version == self.options.kubernetes_version:
+            return Changes()
+        changes = self._note(self._state.follow(version, now))
+        self.options = self._state.options
+        self.renew()
+        return changes
 
     def _note(self, changes: Changes) -> Changes:
         """Wake the pods that a change may help, and store the change for :meth:`settle`."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api.findings import Cause, Finding
@@ -31,14 +32,19 @@ async def find(client: Client, lease: str | None, *, quick: bool = False) -> Lea
 
 
 async def options(client: Client) -> Options:
-    """Get the settings of the last leader without waiting, or the defaults."""
+    """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
     try:
         raw = await snapshot.get(client, LEASES.item(*await _locate(client, None)))
     except ApiError as error:
         if error.status != 403:
             raise
         raw = None
-    return (leader_report.decode(raw).options if raw else None) or Options()
+    return await for_server(client, (leader_report.decode(raw).options if raw else None) or Options())
+
+
+async def for_server(client: Client, settings: Options) -> Options:
+    """These settings with the server's version of Kubernetes. Every engine for a live cluster needs it."""
+    return replace(settings, kubernetes_version=await snapshot.kubernetes_version(client))
 
 
 def outage(leader: Leader | None) -> Finding | None:

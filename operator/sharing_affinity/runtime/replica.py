@@ -24,8 +24,9 @@ import structlog
 
 from sharing_affinity import __version__
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime import audit, mixed_keys, preflight, record_policy
+from sharing_affinity.runtime import audit, mixed_keys, preflight, record_policy, server_version
 from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, TAINT_RULES, Kind
@@ -143,8 +144,9 @@ class Replica:
             enabled=settings.pod_conditions,
         )
         self.views = Views(self.client, pacer=views_pacer, wall=_now, leading=lambda: self.elector.leading)
+        self._engine = Engine(settings.engine)
         self.controller = Controller(
-            Engine(settings.engine),
+            self._engine,
             writer=Writer(
                 self.claims,
                 budget=self.elector.budget,
@@ -220,6 +222,8 @@ class Replica:
         async with self.client:
             version, kinds = await preflight.check(self.client, self.settings.namespace)
             await record_policy.check(self.client, self.settings.namespace)
+            kubernetes = await snapshot.kubernetes_version(self.client)
+        self._engine.follow(kubernetes)  # its thread does not run yet
         log.info("starting", version=__version__, server=version, namespace=self.settings.namespace)
         for kind in kinds:
             feed = Reflector(
@@ -242,6 +246,7 @@ class Replica:
             self._run(feed.run(), f"feed {feed.kind.kind}")
         self._run(self.controller.run(), "controller")
         self._run(self.controller.lost_writes.run(), "lost writes")
+        self._run(server_version.follow(self.client, self.controller.ask, kubernetes), "server version")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")
         self._run(self.conditions.run(), "conditions")

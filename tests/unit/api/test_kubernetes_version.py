@@ -1,6 +1,7 @@
 import pytest
 
 from sharing_affinity.api import KubernetesVersion, parse_kubernetes_version
+from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Options
 
 
@@ -34,3 +35,16 @@ def test_an_old_release_is_refused():
 
 def test_the_engine_follows_1_37_by_default():
     assert Options().kubernetes_version == (1, 37)
+
+
+@pytest.mark.parametrize(
+    ("answer", "minor"),
+    [
+        ({"major": "1", "minor": "38+", "gitVersion": "v1.38.1-eks-1"}, 38),
+        ({"major": "1", "minor": "38", "emulationMajor": "1", "emulationMinor": "37"}, 38),
+        ({"major": "", "minor": "", "gitVersion": "v1.36.3"}, 36),
+        ({"gitVersion": "v0.0.0-master"}, 37),
+    ],
+)
+def test_the_version_of_a_server(answer, minor):
+    assert version_of_server(answer) == (1, minor)

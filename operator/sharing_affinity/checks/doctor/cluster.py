@@ -45,7 +45,7 @@ async def check(
     findings += await seen("webhook", installation.webhook(client))
     if driver and account:
         findings.append(await _rights(client, driver, account))
-    options = leader.options if leader and leader.options else Options()
+    options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("drivers", drivers.drivers(client, driver, options))
     return findings + await seen("runtime", runtimes(client))
 

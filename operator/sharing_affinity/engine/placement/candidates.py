@@ -7,7 +7,7 @@ that cannot be judged makes the node unsuitable.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from sharing_affinity.allocator import Candidate, Leaf, NodeError, NodePool, Problem, capacity, pools_on_node
@@ -15,12 +15,18 @@ from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.model import Requests
 from sharing_affinity.api import Claim, DeviceClass, Node, RequestSpec
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.lenient import lenient_device
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.pools import PoolState, for_scheduler
 
-_ONLY_WITHHELD: Final = (PoolState.UNFENCED, PoolState.FENCED_WITHOUT_METADATA, PoolState.BREACHED)
-"""States of pools whose slices are complete and valid."""
+_ONLY_WITHHELD: Final = (
+    PoolState.UNFENCED,
+    PoolState.FENCED_WITHOUT_METADATA,
+    PoolState.BREACHED,
+    PoolState.UNSUPPORTED,
+)
+"""States of pools that only the operator refuses. They concern the requests that match their devices."""
 
 
 def affinity_problem(
@@ -44,6 +50,8 @@ def affinity_problem(
             for pool in pools
         },
         {c.id: at for leaf in doubtful for c in leaf.candidates if (at := settles_at(c.id)) > now},
+        state.options.kubernetes_version,
+        node.features,
     )
 
 
@@ -54,7 +62,17 @@ def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node,
         pools = (for_scheduler(node_pool.pool) for node_pool in node_pools)
         node_pools = pools_on_node(pools, node.name, node.labels)
     requests = _Candidates(state, node_pools, False).requests(claims)
-    return Problem(claims, requests, max_steps, pack=False, keys={}, unsettled={})
+    version = state.options.kubernetes_version
+    return Problem(
+        claims,
+        requests,
+        max_steps,
+        pack=False,
+        keys={},
+        unsettled={},
+        version=version,
+        node_features=node.features,
+    )
 
 
 @dataclass(slots=True)
@@ -86,10 +104,22 @@ class _Candidates:
             found: list[Candidate] = []
             for node_pool in self.node_pools:
                 if spec.admin or node_pool.pool.affinity == self.affinity:
-                    found += self.state.device_index.candidates(node_pool, device_class, spec)
+                    found += self._of_pool(node_pool, device_class, spec)
             candidates = tuple(found)
         count = len(candidates) if every else spec.count
         return Leaf(index, name, spec, device_class, candidates, every, count)
+
+    def _of_pool(
+        self, node_pool: NodePool, device_class: DeviceClass, spec: RequestSpec
+    ) -> Iterable[Candidate]:
+        """The matching devices of a pool. Of ordinary devices with unknown fields, the operator allocates
+        none, and kube-scheduler may allocate all that the selectors do not rule out."""
+        found = self.state.device_index.candidates(node_pool, device_class, spec)
+        if node_pool.pool.affinity:
+            return found
+        if self.affinity:
+            return [c for c in found if not c.entry.device.unsupported]
+        return [_presumed(c, spec) if c.entry.device.unsupported else c for c in found]
 
     def _all(self, where: str, spec: RequestSpec, device_class: DeviceClass) -> Iterable[Candidate]:
         matches = self.state.device_index.matches(device_class, spec)
@@ -102,13 +132,16 @@ class _Candidates:
                         where=where, driver=pool.driver, pool=pool.name, problem=pool.message
                     )
                 )
+        version = self.state.options.kubernetes_version
         for node_pool in self.node_pools:
-            for candidate in self.state.device_index.candidates(node_pool, device_class, spec):
+            if self.affinity and not node_pool.pool.affinity:
+                self._refuse_unknown(where, node_pool, device_class, spec)
+            for candidate in self._of_pool(node_pool, device_class, spec):
                 if candidate.error:
                     raise NodeError(candidate.error)
                 device = candidate.entry.device
                 try:
-                    demand = capacity.demand(spec.capacity, device.capacity)
+                    demand = capacity.of_request(spec, device, candidate.pool.driver, version)
                 except CapacityError as error:
                     raise NodeError(f"{where}: {error}") from None
                 # Static capacity only: what is used up stays in "all" and makes the request fail.
@@ -120,3 +153,21 @@ class _Candidates:
                         "split it into two claims"
                     )
                 yield candidate
+
+    def _refuse_unknown(
+        self, where: str, node_pool: NodePool, device_class: DeviceClass, spec: RequestSpec
+    ) -> None:
+        """A request of the operator's for all devices cannot leave out one that matches for certain."""
+        for candidate in self.state.device_index.candidates(node_pool, device_class, spec):
+            if candidate.entry.device.unsupported and not candidate.error:
+                driver, pool, _ = candidate.id
+                problem = (
+                    f"it uses {candidate.entry.device.unsupported[0]}, which this version does not implement"
+                )
+                raise NodeError(Cause.ALL_OF_UNUSABLE(where=where, driver=driver, pool=pool, problem=problem))
+
+
+def _presumed(candidate: Candidate, spec: RequestSpec) -> Candidate:
+    """Presume that unknown fields have what a selector or a request misses on the device."""
+    device = lenient_device(candidate.entry.device, candidate.pool.driver, spec)
+    return Candidate(candidate.id, replace(candidate.entry, device=device), candidate.pool)

@@ -68,7 +68,7 @@ def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Prob
     if not admin and (occupancy.dedicated or (occupancy.shared and not device.allow_multiple)):
         return Cause.IN_USE()
     try:
-        demand = capacity.demand(leaf.spec.capacity, device.capacity)
+        demand = capacity.of_request(leaf.spec, device, candidate.pool.driver, problem.version)
     except CapacityError as error:
         return Cause.CANNOT_JUDGE(problem=error)
     if demand.problem:
@@ -76,6 +76,8 @@ def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Prob
     # First what no other pod can change by its end.
     if not admin and (never := capacity.fits(demand.amounts, device.capacity)):
         return Cause.TOO_LARGE(capacity=never)
+    if problem.lacks_feature_for(candidate):
+        return Cause.NODE_OPERATIONS()
     if candidate.pool.affinity and not admin:
         reason = _affinity_reason(state, leaf, candidate, problem)
         if reason is not None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.storage import PodVolumes
@@ -25,6 +26,8 @@ def constraint(
         selector = held.node_selector if held is not None else None
         if selector is not None and not selector.matches(node.name, node.labels):
             return Cause.CLAIM_ELSEWHERE(claim=claim.meta.name)
+        if held is not None and held.skips_node_operations and OPTIONAL_NODE_OPERATIONS not in node.features:
+            return Cause.NODE_OPERATIONS()
     return None if volumes is None else volumes.problem or volumes.reason(node)
 
 

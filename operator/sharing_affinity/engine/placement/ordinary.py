@@ -15,6 +15,7 @@ from typing import Final
 from sharing_affinity.allocator import NodeError, Problem, Search, Solution
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.api import Claim, Node, Pod
+from sharing_affinity.api.lenient import lenient_claim
 from sharing_affinity.engine.placement.candidates import ordinary_problem
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
@@ -78,9 +79,8 @@ def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[Pod, Node]
 def _open_claims(state: ClusterState, pod: Pod) -> tuple[Claim, ...]:
     names = dict.fromkeys(entry.claim for entry in pod.claims)
     claims = filter(None, (state.claims.get((pod.meta.namespace, name)) for name in names))
-    return tuple(
-        c for c in claims if state.allocation_of(c) is None and not state.ledger.devices_of(c.meta.uid)
-    )
+    unheld = (c for c in claims if state.allocation_of(c) is None and not state.ledger.devices_of(c.meta.uid))
+    return tuple(map(lenient_claim, unheld))
 
 
 def _holds(claim: Claim, results: Sequence[Chosen]) -> Iterator[tuple[DeviceId, Hold]]:

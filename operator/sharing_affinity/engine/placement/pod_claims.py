@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Claim, DeviceClass, Pod, RequestSpec
 from sharing_affinity.api.classes import DeviceConfig
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.lenient import lenient_claim
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -126,7 +127,7 @@ class ClaimReader:
                 # The pod cannot run, whatever the operator allocates.
                 return Unplaced(Reason.NO_NODE, unmatched, hints=frozenset({hints.ORDINARY_POOLS}))
             return problem if problem is not None else pod_claims
-        finding = self._unmatched(open_claims)
+        finding = self._unmatched(pod_claims.others)
         if finding is not None and finding.cause is Cause.NO_DEVICES:
             return Unplaced(Reason.NO_NODE, finding)
         return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
@@ -217,14 +218,15 @@ class ClaimReader:
         for claim in claims:
             alternatives = self._wishes(len(ours), claim)
             fenced, stock, neither = _reach(claim, alternatives)
-            if not fenced:
-                others.append(claim)
+            newer = _newer_class(alternatives)
+            # What this version cannot read may exclude the shared devices. Then the claim is an ordinary one.
+            if not fenced or ((claim.unsupported or newer) and _is_in_stock(alternatives)):
+                others.append(lenient_claim(claim))
                 continue
             name = claim.meta.name
             if claim.unsupported:
                 finding = Cause.UNSUPPORTED_CLAIM(claim=name, field=claim.unsupported[0])
                 return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
-            newer = _newer_class(alternatives)
             if newer is not None:
                 names = {"device_class": newer.meta.name, "field": newer.unsupported[0]}
                 return Unplaced(Reason.UNSUPPORTED, Cause.UNSUPPORTED_CLASS(claim=name, **names))
@@ -233,9 +235,7 @@ class ClaimReader:
                 finding = Cause.MISSING_CLASS(claim=name, device_class=unknown)
                 return Unplaced(Reason.NO_NODE, finding, claim=name)
             if stock and not neither:
-                if all(
-                    any(m.stock for alternative in ways for m in alternative.matches) for ways in alternatives
-                ):
+                if _is_in_stock(alternatives):
                     # Ordinary pools can serve the whole claim, so kube-scheduler allocates it.
                     others.append(claim)
                     continue
@@ -389,6 +389,11 @@ def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: l
                 claim=claim.meta.name, managed=managed[0], ordinary=ordinary[0], driver=driver
             )
     return Cause.MIXED_CLAIM(claim=claim.meta.name, managed=fenced[0], ordinary=stock[0])
+
+
+def _is_in_stock(alternatives: Alternatives) -> bool:
+    """Whether ordinary pools have a matching device for every request."""
+    return all(any(m.stock for alternative in ways for m in alternative.matches) for ways in alternatives)
 
 
 def _newer_class(alternatives: Alternatives) -> DeviceClass | None:

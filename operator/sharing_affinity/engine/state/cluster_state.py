@@ -18,6 +18,8 @@ from sharing_affinity.api import (
     BadObject,
     Claim,
     DeviceClass,
+    KubernetesVersion,
+    Pod,
     names,
     parse_affinity_driver,
     parse_claim,
@@ -30,6 +32,7 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.api.pod_groups import parse_pod_group
+from sharing_affinity.api.pods import counted_by
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
@@ -135,7 +138,7 @@ class ClusterState:
                 parse_affinity_driver, pools.apply_driver, _by_name(pools.remove_driver)
             ),
             "ResourceClaim": Route(parse_claim, self._claims.apply, self._claims.remove),
-            "Pod": Route(parse_pod, self._pods.apply, self._pods.remove),
+            "Pod": Route(parse_pod, self._apply_pod, self._pods.remove),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
             **self.storage.routes,
             **self.surroundings.routes,
@@ -164,6 +167,17 @@ class ClusterState:
         if self.versions.is_late(str(kind), view.meta):
             return Changes()
         return apply(view, now)
+
+    def follow(self, version: KubernetesVersion, now: float) -> Changes:
+        """Derive again what depends on the version of Kubernetes."""
+        self.options = replace(self.options, kubernetes_version=version)
+        changes = self._pools.apply_version(version, now)
+        for pod in [pod for pod in self.pods.values() if pod.counts is not None]:
+            changes |= self._apply_pod(pod, now)
+        return changes
+
+    def _apply_pod(self, pod: Pod, now: float) -> Changes:
+        return self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:
         """Remove an invalid object from the state, so that no decision uses its outdated content.

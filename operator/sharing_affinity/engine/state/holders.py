@@ -176,9 +176,10 @@ def _asked(claim: Claim) -> dict[str, RequestSpec]:
 def _demand(spec: RequestSpec, pool: Pool | None, name: str) -> Mapping[str, Quantity]:
     """The capacity that a request consumes on a device."""
     device = next((d.device for d in pool.listed if d.name == name), None) if pool is not None else None
-    if device is None:
+    if pool is None or device is None:
         return spec.capacity
     try:
-        return capacity.demand(spec.capacity, device.capacity).amounts
+        requested = capacity.as_published(spec.capacity, device.capacity, pool.driver)
+        return capacity.demand(requested, device.capacity).amounts
     except capacity.CapacityError:
         return {name: total.value for name, total in device.capacity.items()}

@@ -29,9 +29,17 @@ def has_room(room: Room, wanted: Wanted) -> bool:
     """Whether a request may fit. Only a no is certain."""
     for name, (free, serves_default) in room.items():
         amount = wanted.get(name)
-        if not serves_default if amount is None else amount.nano > free:
+        if amount is None:
+            if not serves_default and not _may_name(wanted, name):
+                return False
+        elif amount.nano > free:
             return False
     return True
+
+
+def _may_name(wanted: Wanted, name: str) -> bool:
+    """Whether a request may mean this capacity in another spelling."""
+    return bool(wanted) and name.rpartition("/")[2] in [other.rpartition("/")[2] for other in wanted]
 
 
 class NodeRooms:
@@ -167,7 +175,8 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
         if device.device.name not in matching:
             continue
         devices += 1
-        whole = _room(device.device.capacity, _NOTHING)
+        capacities = device.device.distinct_capacity or device.device.capacity
+        whole = _room(capacities, _NOTHING)
         total = _larger(total, whole) if devices > 1 else whole
         occupancy = occupancy_of((driver, name, device.device.name))
         if occupancy.state is LockState.CLEAN:
@@ -176,7 +185,7 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
         elif occupancy.state is LockState.LOCKED:
             locked[occupancy.keys] += 1
             if not is_used_up(occupancy, device):
-                left = _room(device.device.capacity, occupancy.consumed)
+                left = _room(capacities, occupancy.consumed)
                 before = keys.get(occupancy.keys)
                 keys[occupancy.keys] = left if before is None else _larger(before, left)
     return Place(
@@ -251,7 +260,7 @@ def is_used_up(occupancy: Occupancy, device: PoolDevice) -> bool:
     request."""
     if occupancy.dedicated or not device.device.allow_multiple:
         return True
-    for name, capacity in device.device.capacity.items():
+    for name, capacity in (device.device.distinct_capacity or device.device.capacity).items():
         left = capacity.value.nano - occupancy.consumed.get(name, quantity.ZERO).nano
         if left < 0 or left < _least(capacity):
             return True

@@ -17,6 +17,7 @@ from sharing_affinity.allocator import NodePool, pools_on_node
 from sharing_affinity.api import (
     AffinityDriver,
     Extractor,
+    KubernetesVersion,
     MetadataSlice,
     Node,
     ResourceSlice,
@@ -56,6 +57,7 @@ class PoolCache:
         self.stale: dict[PoolId, float] = {}
         """Pools to refresh because a taint rule changed, and when it did."""
         self._options = options
+        self._version = options.kubernetes_version
         self.estimate = estimate
         self._sets: dict[tuple[Extractor, ...], tuple[Extractor, ...]] = {}
         self._members: dict[PoolId, tuple[dict[str, ResourceSlice], dict[str, MetadataSlice]]] = {}
@@ -101,6 +103,10 @@ class PoolCache:
 
     def drop_driver(self, name: str) -> tuple[PoolId, ...]:
         return self.pools_of(name) if self.drivers.pop(name, None) is not None else ()
+
+    def put_version(self, version: KubernetesVersion) -> tuple[PoolId, ...]:
+        self._version = version
+        return tuple(self._members)
 
     def pools_of(self, driver: str) -> tuple[PoolId, ...]:
         """The pools of a driver."""
@@ -181,6 +187,7 @@ class PoolCache:
             breach=self.breaches.get(pool_id[0], ""),
             gate=self._options.sharing_affinity,
             estimate=self.estimate,
+            version=self._version,
         )
         # Pools of one driver have the same extractors. As the same object they are compared quickly.
         if len(self._sets) > 2 * len(self.pools) + 8:

@@ -10,6 +10,7 @@ from typing import Final
 from sharing_affinity.api import (
     AffinityDriver,
     Claim,
+    KubernetesVersion,
     MetadataSlice,
     ResourceSlice,
     TaintRule,
@@ -68,6 +69,9 @@ class PoolTracker:
         pools = self._pool_cache.put_driver(driver)
         self.breaches.look_again(driver.meta.name, self._claims.values())
         return self._refresh_or_mark(pools, now)
+
+    def apply_version(self, version: KubernetesVersion, now: float) -> Changes:
+        return self._refresh_or_mark(self._pool_cache.put_version(version), now)
 
     def remove_slice(self, name: str, now: float) -> Changes:
         return self._refresh(self._pool_cache.drop_slice(name), now)

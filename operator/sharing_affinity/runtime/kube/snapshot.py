@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any
 
+from sharing_affinity.api.kubernetes_version import KubernetesVersion, version_of_server
 from sharing_affinity.api.unseen import marker
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
 from sharing_affinity.runtime.kube.client import Client
@@ -37,6 +38,11 @@ from sharing_affinity.runtime.kube.reflector import PAGE, Change, ListBegun, Lis
 #: The kinds that the lock table depends on.
 LOCK_KINDS = (SLICES, METADATA, DRIVERS, TAINT_RULES, CLAIMS)
 _NO_STORAGE = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret"})
+
+
+async def kubernetes_version(client: Client) -> KubernetesVersion:
+    """The version that an engine for this cluster has to follow. Raises `ApiError`, `NoAnswerError`."""
+    return version_of_server(await client.request("GET", "/version"))
 
 
 async def served(client: Client, kinds: Iterable[Kind]) -> tuple[Kind, ...]:

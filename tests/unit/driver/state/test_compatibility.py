@@ -78,6 +78,16 @@ class TestCompatible:
             check_compatible(full, claim("5", share()), CAPACITY)
         check_compatible(full, claim("5", share(consumed={})), CAPACITY)
 
+    @pytest.mark.parametrize("published", ["slots", "nic.example.com/slots"])
+    def test_capacity_counts_under_both_spellings(self, published: str) -> None:
+        held = state(
+            claim("1", share(consumed={"slots": "2"})),
+            claim("2", share(consumed={"nic.example.com/slots": "2"})),
+        )
+        with pytest.raises(IncompatibleError, match="insufficient"):
+            check_compatible(held, claim("3", share()), {"eth1": {published: "4"}}, "nic.example.com")
+        check_compatible(held, claim("3", share()), {"eth1": {published: "5"}}, "nic.example.com")
+
     def test_negative_consumption_frees_no_capacity(self) -> None:
         """https://github.com/kubernetes/kubernetes/issues/140441"""
         full = state(*(claim(str(number), share()) for number in range(4)))

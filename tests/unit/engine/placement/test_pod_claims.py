@@ -14,7 +14,7 @@ from sharing_affinity.engine import Placed, Reason
 JSON = dict[str, Any]
 SLICES: dict[str, tuple[JSON, JSON, str]] = {
     # Feature: fields of the slice's spec, fields of its device, and the path that is named.
-    "lists of strings": ({}, {"attributes": {"a": {"strings": ["x"]}}}, "devices[0].attributes.a.strings"),
+    "a type of tomorrow": ({}, {"attributes": {"a": {"floats": [0.5]}}}, "devices[0].attributes.a.floats"),
     "compatibility groups": (
         {"sharedCounters": [{"name": "s", "counters": {"c": {"value": "4"}}}]},
         {
@@ -29,7 +29,6 @@ SLICES: dict[str, tuple[JSON, JSON, str]] = {
         {"nodeAllocatableResourceMappings": {"cpu": {"quantity": "1"}}},
         "devices[0].nodeAllocatableResourceMappings",
     ),
-    "optional node operations": ({"skipNodeOperations": ["Prepare"]}, {}, "spec.skipNodeOperations"),
     "partition types": ({"partitionTypeAttribute": "type"}, {}, "spec.partitionTypeAttribute"),
     "shared consumable capacity": (
         {},

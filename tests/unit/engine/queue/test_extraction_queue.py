@@ -203,9 +203,9 @@ def test_deriving_many_holders_of_a_device_takes_linear_time(monkeypatch: pytest
         w.engine.observe(Applied(o.allocated(o.claim(f"held{index}", "A"), "eth1")), w.now)
     added_up = itertools.count()
 
-    def counted(holds: Iterable[Hold]) -> Occupancy:
+    def counted(holds: Iterable[Hold], driver: str) -> Occupancy:
         next(added_up)
-        return derive(holds)
+        return derive(holds, driver)
 
     monkeypatch.setattr(locks, "derive", counted)
     assert w.engine.extract(10) == 0

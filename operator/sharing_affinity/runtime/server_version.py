@@ -1,0 +1,44 @@
+"""Keeps the engine at the version of the API server, which is upgraded under a running operator.
+
+API servers are upgraded before kube-scheduler, one at a time. So the version can change back and forth, and
+kube-scheduler can be one version behind. Both are safe: only the operator allocates shared devices, consumed
+capacity counts alike on every version, and every scheduler can read the results of both.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import Final
+
+import structlog
+
+from sharing_affinity.api import KubernetesVersion
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.writes.lost_writes import Ask
+
+INTERVAL: Final = 15.0
+"""Seconds between two questions for the version."""
+
+log = structlog.get_logger("version")
+
+
+async def follow(client: Client, ask: Ask, known: KubernetesVersion) -> None:
+    """Tell the engine each change of the version, until cancelled."""
+    while True:
+        await asyncio.sleep(INTERVAL)
+        try:
+            found = await snapshot.kubernetes_version(client)
+        except (ApiError, NoAnswerError) as error:
+            log.debug("cannot read the version of Kubernetes", problem=str(error))
+            continue
+        if found != known:
+            log.info("Kubernetes has another version", before=str(known), now=str(found))
+            known = found
+            await _tell(ask, found)
+
+
+async def _tell(ask: Ask, version: KubernetesVersion) -> None:
+    await ask(lambda engine: engine.follow(version, time.time()))
