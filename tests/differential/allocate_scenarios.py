@@ -375,7 +375,9 @@ class _Generator:
                 result["shareID"] = f"00000000-0000-4000-8000-{index:012d}"
                 if published := self.capacities[(driver, pool, device)]:
                     # 1.37 overlooks another spelling, and overbooks the device.
-                    names = self.spellings(driver, both=True) if self.since_1_38 else list(published)[:1]
+                    names = [name for name in published if name.endswith("slots")]
+                    if self.since_1_38 and len(names) == 1:
+                        names = self.spellings(driver, both=False)
                     amounts = ("0", "1", "1500m", "2")
                     result["consumedCapacity"] = {name: rng.choice(amounts) for name in names}
             raw = o.claim(f"held{index}", requests=[o.request("r0", "class0")], configs=KEY_CONFIGS)

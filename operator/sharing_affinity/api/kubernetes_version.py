@@ -43,7 +43,7 @@ def version_of_server(answer: Mapping[str, Any]) -> KubernetesVersion:
 
     An emulated version does not count. It sets feature gates, and the allocator differs without any gate.
     """
-    for text in (f"{answer.get('major')}.{answer.get('minor')}", str(answer.get("gitVersion"))):
+    for text in (str(answer.get("gitVersion")), f"{answer.get('major')}.{answer.get('minor')}"):
         with suppress(ValueError):
             return parse_kubernetes_version(text)
     return DEFAULT_VERSION

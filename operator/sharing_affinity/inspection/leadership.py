@@ -44,7 +44,12 @@ async def options(client: Client) -> Options:
 
 async def for_server(client: Client, settings: Options) -> Options:
     """These settings with the server's version of Kubernetes. Every engine for a live cluster needs it."""
-    return replace(settings, kubernetes_version=await snapshot.kubernetes_version(client))
+    try:
+        return replace(settings, kubernetes_version=await snapshot.kubernetes_version(client))
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return settings
 
 
 def outage(leader: Leader | None) -> Finding | None:

@@ -23,10 +23,10 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity import __version__
+from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Engine
 from sharing_affinity.runtime import audit, mixed_keys, preflight, record_policy, server_version
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, TAINT_RULES, Kind
@@ -222,7 +222,7 @@ class Replica:
         async with self.client:
             version, kinds = await preflight.check(self.client, self.settings.namespace)
             await record_policy.check(self.client, self.settings.namespace)
-            kubernetes = await snapshot.kubernetes_version(self.client)
+        kubernetes = version_of_server({"gitVersion": version})
         self._engine.follow(kubernetes)  # its thread does not run yet
         log.info("starting", version=__version__, server=version, namespace=self.settings.namespace)
         for kind in kinds:
