@@ -36,6 +36,10 @@ examples:
   sharing-affinity locks                 which devices are locked, and by whom
   sharing-affinity help locks            all options of a command
 """
+_GLOBAL_FLAGS = ("--kubeconfig", "--context", "--namespace", "-n")
+"""The flags of kubectl that may stand before the command. Each has a value."""
+_WITHOUT_CLUSTER = ("completion", "eval", "help", "lint", "version")
+_OUT_OF_MEMORY = -1
 
 
 class Subcommand(Protocol):
@@ -110,6 +114,19 @@ def make_parser() -> tuple[argparse.ArgumentParser, dict[str, Subcommand]]:
     return parser, known
 
 
+def _command_first(argv: Sequence[str]) -> list[str]:
+    """Move global flags behind the command and its words. As in kubectl, a command that has no use for them
+    ignores them."""
+    at = 0
+    while at < len(argv) and (argv[at].partition("=")[0] in _GLOBAL_FLAGS or argv[at].startswith("-n")):
+        at += 2 if argv[at] in _GLOBAL_FLAGS else 1
+    flags, words = argv[:at], list(argv[at:])
+    if not words or words[0] in _WITHOUT_CLUSTER or words[0].startswith("-"):
+        return words
+    end = next((i for i, word in enumerate(words) if word.startswith("-") and word != "-"), len(words))
+    return [*words[:end], *flags, *words[end:]]
+
+
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one subcommand and return its exit code (0 good, 1 findings, 2 bad input, 3 no access)."""
     parser, known = make_parser()
@@ -117,14 +134,14 @@ def main(argv: Sequence[str] | None = None) -> int:
         from argcomplete import autocomplete
 
         autocomplete(parser, always_complete_options=False)
-    words = list(sys.argv[1:] if argv is None else argv)
+    words = _command_first(sys.argv[1:] if argv is None else argv)
     if not words or words[0] == "help":
         words = [*words[1:2], "--help"]
     elif words[0] == "version":
         words = ["--version"]
     arrange = getattr(known.get(words[0]), "arrange", None)
     args, more = parser.parse_known_args([words[0], *arrange(words[1:])] if arrange is not None else words)
-    if more and ("target" not in args or any(word.startswith("-") for word in more)):
+    if more and (not isinstance(vars(args).get("target"), list) or any(w.startswith("-") for w in more)):
         (commands,) = (a for a in parser._actions if isinstance(a, argparse._SubParsersAction))
         command = commands.choices[args.command]
         hint = suggestion(more[0].partition("=")[0], list(command._option_string_actions))
@@ -144,9 +161,15 @@ def main(argv: Sequence[str] | None = None) -> int:
         install = "pip install '.[operator]' in a clone"
         print(f"sharing-affinity {args.command}: needs package {error.name}; run {install}", file=sys.stderr)
         return BAD_INPUT
+    except MemoryError:
+        code = _OUT_OF_MEMORY  # the message waits until the traceback has released the objects
     except BrokenPipeError:
         # The reader of the pipe (head, less) has ended. Discard the rest of the output.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     except KeyboardInterrupt:
         return 130  # as a shell reports it
+    if code == _OUT_OF_MEMORY:
+        problem = "the input is too large for the available memory; leave out objects"
+        print(f"sharing-affinity {args.command}: {problem}", file=sys.stderr)
+        return BAD_INPUT
     return code

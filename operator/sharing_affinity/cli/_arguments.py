@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections.abc import Sequence
 from typing import Any
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -23,7 +24,7 @@ def add_cluster(parser: argparse.ArgumentParser) -> None:
 
 
 def add_files(parser: argparse.ArgumentParser, what: str, required: bool = True) -> None:
-    """Add the flag for files. The help text begins with ``what``."""
+    """Add the flags for files. The help text begins with ``what``."""
     parser.add_argument(
         "-f",
         "--filename",
@@ -32,8 +33,37 @@ def add_files(parser: argparse.ArgumentParser, what: str, required: bool = True)
         required=required,
         default=None if required else [],
         metavar="FILE",
-        help=f"{what} (YAML or JSON; - for standard input; repeatable)",
+        help=f"{what} (YAML or JSON files, or directories; - for standard input; repeatable)",
     )
+    add_recursive(parser)
+
+
+def add_recursive(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("-R", "--recursive", action="store_true", help="read subdirectories, too")
+
+
+def files_first(argv: Sequence[str]) -> list[str]:
+    """Take words before the first flag for files, as in ``lint a.yaml -f b.yaml``."""
+    return ["-f", *argv] if argv and (argv[0] == "-" or not argv[0].startswith("-")) else list(argv)
+
+
+def add_kubernetes_version(parser: argparse.ArgumentParser, default: str) -> None:
+    parser.add_argument(
+        "--kubernetes-version",
+        type=_kubernetes_version,
+        metavar="VERSION",
+        help=f"follow the rules of this Kubernetes, such as 1.38 (default: {default}1.37, or the newest "
+        "kubelet among the Nodes if that is newer)",
+    )
+
+
+def _kubernetes_version(text: str) -> Any:
+    from sharing_affinity.api import parse_kubernetes_version
+
+    try:
+        return parse_kubernetes_version(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
 
 
 def add_gates(parser: argparse._ActionsContainer) -> None:

@@ -38,6 +38,8 @@ Exit code: 0; 1 if an evaluation failed or a request has no keys (not with
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    from sharing_affinity.cli import _arguments
+
     parser = subparsers.add_parser(
         "eval",
         help="evaluate extractors on a claim or its parameters",
@@ -60,6 +62,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="ResourceClaims, ResourceClaimTemplates, or the parameters of one config (YAML or JSON; - for "
         "standard input; default: null)",
     )
+    _arguments.add_recursive(parser)
     parser.add_argument(
         "-o",
         "--output",
@@ -78,8 +81,8 @@ def run(args: argparse.Namespace) -> int:
     environment = extraction.environment()
     if args.stdin:
         return _lines(environment, sys.stdin.buffer, sys.stdout)
-    slices = [] if args.filename is None else _slices(args.filename)
-    documents, value = ([], None) if args.object is None else read_parameters(args.object)
+    slices = [] if args.filename is None else _slices(args.filename, args.recursive)
+    documents, value = ([], None) if args.object is None else read_parameters(args.object, args.recursive)
     if documents:
         return _claims(documents, slices, args)
     value = from_json(value)
@@ -152,11 +155,11 @@ def evaluate(
     return answer
 
 
-def _slices(file: str) -> list[MetadataSlice]:
+def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
     from sharing_affinity.manifests.documents import located, read
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, parse_extractors
 
-    documents = [document for document in read([file]) if document.raw["kind"] in EXTRACTOR_KINDS]
+    documents = [document for document in read([file], recursive) if document.raw["kind"] in EXTRACTOR_KINDS]
     if not documents:
         raise CommandError(f"{file}: no {' or '.join(EXTRACTOR_KINDS)} in it")
     return [located(document, parse_extractors) for document in documents]

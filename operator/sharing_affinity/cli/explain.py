@@ -101,7 +101,7 @@ def run(args: argparse.Namespace) -> int:
     namespace = namespace or args.namespace or ""
     unseen: list[dict[str, Any]] = []
     if args.filename:
-        simulation = offline.load(args.filename, simulate.options_of(args))
+        simulation = offline.load(args.filename, simulate.options_of(args), recursive=args.recursive)
         namespace = namespace or "default"
     else:
         from sharing_affinity.cli import _live

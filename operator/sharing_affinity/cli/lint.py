@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Sequence
 
 from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 
@@ -52,6 +53,12 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
 
 
+def arrange(argv: Sequence[str]) -> list[str]:
+    from sharing_affinity.cli import _arguments
+
+    return _arguments.files_first(argv)
+
+
 def run(args: argparse.Namespace) -> int:
     import json
     from dataclasses import asdict
@@ -60,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.checks.lint.slices import KINDS, lint
     from sharing_affinity.manifests.documents import read
 
-    documents = read(args.filename)
+    documents = read(args.filename, args.recursive)
     count = sum(document.raw["kind"] in KINDS for document in documents)
     if not count:
         raise CommandError("nothing to check: the files have no slices and no SharingAffinityDriver")

@@ -60,7 +60,9 @@ def run(args: argparse.Namespace) -> int:
         from sharing_affinity.engine import Options
         from sharing_affinity.inspection import offline
 
-        simulation = offline.load(args.filename, Options(rule_fences=args.rule_fences))
+        simulation = offline.load(
+            args.filename, Options(rule_fences=args.rule_fences), recursive=args.recursive
+        )
         simulation.engine.settle()
         show(simulation.engine.lock_table(), [], args)
         return GOOD

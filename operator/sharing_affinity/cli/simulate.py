@@ -72,7 +72,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.engine import Placed
     from sharing_affinity.inspection import offline
 
-    simulation = offline.run(offline.load(args.filename, options_of(args)))
+    simulation = offline.run(offline.load(args.filename, options_of(args), recursive=args.recursive))
     content = simulation.as_json()
     if args.output in ("json", "yaml"):
         sys.stdout.write(formats.as_text(content, args.output))

@@ -46,8 +46,9 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.checks.verify import planning, trial
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
+    from sharing_affinity.manifests import sources
 
-    configs = planning.read(args.filename, args.driver)
+    configs = planning.read(sources.files(args.filename, args.recursive), args.driver)
     options = {"device_class": args.device_class, "image": args.image, "yes": args.yes}
     findings = _access.ask(args, lambda client: trial.check(client, args.driver, configs, **options))
     return check_results.show(findings, args.output)

@@ -138,9 +138,9 @@ def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
     ]
 
 
-def load(files: Iterable[str], options: Options) -> Simulation:
+def load(files: Iterable[str], options: Options, *, recursive: bool = False) -> Simulation:
     """Read files into an engine, with claims of templates. Raises :class:`InputError` with all problems."""
-    simulation = build(read(files), options)
+    simulation = build(read(files, recursive), options)
     for warning in simulation.warnings:
         print(f"warning: {warning}", file=sys.stderr)
     return simulation

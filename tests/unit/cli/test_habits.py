@@ -226,3 +226,31 @@ def test_completion_for_kubectl(monkeypatch: pytest.MonkeyPatch, capsys: pytest.
     monkeypatch.setattr("sys.argv", ["kubectl_complete-sharing_affinity", "lo"])
     completion.for_kubectl()
     assert capsys.readouterr().out.splitlines() == ["locks\tshow which devices are locked, and by whom", ":4"]
+
+
+def test_files_may_stand_before_the_flag_for_files(cli):
+    one, two = cli.file(o.affinity_driver(), name="a.yaml"), cli.file(o.metadata_slice(), name="b.yaml")
+    assert cli.run("lint", one, "-f", two) == (0, "", "2 object(s) checked, no problem(s) found\n")
+    assert cli.run("lint", "-f", one, "-o", "text", two)[0] == 2
+
+
+@pytest.mark.parametrize(
+    "command", [["locks"], ["explain", "pod", "p"], ["doctor"], ["extractors", "status"]]
+)
+@pytest.mark.parametrize("flags", [["--context", "locks"], ["--context=locks"]])
+def test_global_flags_may_stand_before_the_command(cli, command, flags):
+    before = ["--kubeconfig", cli.file({"apiVersion": "v1", "kind": "Config"}, name="kubeconfig"), *flags]
+    more = ["--driver", "d"] if "extractors" in command else []
+    code, _, err = cli.run(*before, *command, *more)
+    assert (code, err) == cli.run(*command, *more, *before)[::2]
+    assert "locks" in err.partition(": ")[2]
+
+
+@pytest.mark.parametrize("flags", [["-n", "team"], ["-nteam"], ["--namespace=team", "--context", "x"]])
+def test_the_namespace_may_stand_before_the_command(cli, flags):
+    file = cli.file(o.affinity_driver())
+    assert (
+        cli.run(*flags, "explain", "pods", "-f", file)[1]
+        == 'no pending pods with claims in namespace "team"\n'
+    )
+    assert cli.run(*flags, "lint", "-f", file)[0] == 0

@@ -143,8 +143,8 @@ def test_lists_of_kubectl_are_unwrapped(cli: Cli, tmp_path: Path) -> None:
     ("text", "expected"),
     [
         (
-            "kind: Node\nmetadata:\n  name: n\nstatus:\n  allocatable:\n    cpu: lots\n",
-            ":6: Node n: status.allocatable.cpu",
+            "kind: Node\nmetadata:\n  name: a\nstatus:\n  allocatable:\n    cpu: lots\n",
+            ":6: Node a: status.allocatable.cpu",
         ),
         ("kind: Pod\nmetadata:\n  nam: x\n", ":2: Pod: metadata.name is missing"),
         ("a: b: c\n", ":1: not YAML"),
@@ -157,7 +157,7 @@ def test_lists_of_kubectl_are_unwrapped(cli: Cli, tmp_path: Path) -> None:
             ":13: ResourceClaim default/c: spec.devices.requests[0].name: is a number, not a string",
         ),
         (
-            "kind: Node\nmetadata:\n  name: n\n---\nkind: Node\nmetadata: 5\n",
+            "kind: Node\nmetadata:\n  name: a\n---\nkind: Node\nmetadata: 5\n",
             ":6: Node: metadata.name is missing",
         ),
         (

@@ -1,0 +1,187 @@
+"""The reader of files. tests/integration/test_files_like_kubectl.py compares it with kubectl."""
+
+from __future__ import annotations
+
+import io
+import json
+import sys
+from pathlib import Path
+
+import pytest
+
+from sharing_affinity.manifests import limits, yaml_values
+from sharing_affinity.manifests.documents import InputError, read, read_parameters
+
+A, B = "kind: A\nname: größe\n", "kind: B\n"
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def write(content, name="in.yaml"):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_bytes(content if isinstance(content, bytes) else content.encode())
+    return name
+
+
+def value(text):
+    return read_parameters(write(text))[1]
+
+
+def kinds(*files, recursive=False):
+    return "".join(document.raw["kind"] for document in read(files, recursive))
+
+
+def refusal(*files):
+    with pytest.raises(InputError) as raised:
+        read(files)
+    return str(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "sent"),
+    [
+        (
+            "[y, N, yEs, 2.5e6, 0X1F, 1.0, 1.5, 018, 12:30]",
+            '[true, false, "yEs", 2500000, 31, 1, 1.5, 18, "12:30"]',
+        ),
+        ("[2.5e6, 1.0, 1e21, 9223372036854775808]", "[2500000, 1, 1e+21, 9223372036854776000]"),
+        ("{y: 1, 0x10: 2, 1e6: 3, 'n': 4}", '{"true": 1, "16": 2, "1e+06": 3, "n": 4}'),
+        ("[&a 1, &a 2, *a]", "[1, 2, 2]"),
+        ("{a: 1, b: 1, <<: [{a: 2, b: 2}, {a: 3}], b: 4}", '{"a": 2, "b": 4}'),
+        ("a: 1\na: 2", '{"a": 2}'),
+        ("a: |\n  text", '{"a": "text\\n"}'),
+        ('"a": !own 1', '{"a": "1"}'),
+    ],
+)
+def test_values_are_those_that_kubectl_sends(text, sent):
+    assert json.dumps(value(text)) == sent
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"\ufeff{A}---\n\ufeff{B}",
+        f"\ufeff{A}\ufeff---\n{B}",
+        '\ufeff{"kind": "A", "name": "größe"}\ufeff{"kind": "B"}',
+    ],
+)
+def test_joined_files_with_byte_order_marks(text, encoding):
+    documents = read([write(text.replace("\n", "\r\n").encode(encoding))])
+    assert [document.raw for document in documents] == [{"kind": "A", "name": "größe"}, {"kind": "B"}]
+
+
+def test_yaml_may_follow_json():
+    assert kinds(write(f'{{"kind": "C"}}\n{A}---\n{{"kind": "B"}}')) == "CAB"
+
+
+def test_files_joined_without_a_separator_get_a_warning(capsys):
+    assert kinds(write(A + B)) == "B"
+    assert capsys.readouterr().err.startswith("warning: in.yaml:3: kind is set twice")
+
+
+def test_directories():
+    for name, kind in {"d/b.yml": "B", "d/a.json": "A", "d/a/x.yaml": "X", "d/README.md": "R"}.items():
+        write(f'{{"kind": "{kind}"}}', name)
+    assert (kinds("d"), kinds("d", recursive=True), kinds("d/*.y*,d/README.md")) == ("AB", "XAB", "BR")
+    assert refusal(".").endswith("no file that ends in .json, .yaml, .yml; -R reads subdirectories")
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        ("a: é\nb: *x\n", "2: alias *x has no anchor before it in this document"),
+        ("a: &x 1\n---\nb: *x\n", "3: alias *x has no anchor before it in this document"),
+        ("a: &x [*x]\n", "1: alias *x stands inside of its own anchor"),
+        ("a: 1\n<<: 2\n", "2: << needs an object, or a list of objects"),
+        ("a:\n  b: {{ .Values.b }}\n", "2: a key cannot be a list or an object; render templates first"),
+        ("a: 1\n~: 1\n", "2: a key must be text, a number or a boolean; put it in quotes"),
+        ("a: 1\nb: .inf\n", "2: inf is not a JSON number"),
+        ("a: 1\nb: \x1b\n", "2: not YAML: has the control character U+001B"),
+        (
+            "a: 1".encode("utf-16-le"),
+            "1: not YAML: has the control character U+0000; UTF-16 needs a",
+        ),
+        ('{"kind": "A",\n "b": 1\n "c": 2}', "3: not "),
+        ("kind: List\nitems: 1\n", "2: List: items is not a list"),
+    ],
+)
+def test_problems_have_their_line(content, message):
+    assert refusal(write(content)).startswith(f"in.yaml:{message}")
+
+
+LIST = {"kind": "List", "items": [{"kind": "A", "n": "é😀"}, {"kind": "B", "a.b": [{"c": 1}, {"c": "here"}]}]}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "\n" + json.dumps(LIST, indent=2),
+        '{"kind": "C"}\n' + json.dumps(LIST, indent="\t", ensure_ascii=False),
+        "# é😀\r\n---\r\n" + json.dumps(LIST, indent=1, ensure_ascii=False),
+        "kind: List\nitems:\n- &a {kind: A}\n- kind: B\n  x: *a\n  a.b:\n  - 1\n  - d:\n    c: here\nz: 1",
+    ],
+)
+def test_the_line_of_a_field(text):
+    line = text[: text.index("here")].count("\n") + 1
+    document = read([write(text)])[-1]
+    assert document.locate("a.b[1].c") == document.locate("a.b[1].c.missing") == f"in.yaml:{line}"
+
+
+def test_lines_of_all_objects_cost_one_more_reading(monkeypatch):
+    documents = read([write("kind: List\nitems:\n" + "- kind: A\n  spec: 1\n" * 500)])
+    events, counted = yaml_values.events, []
+
+    def counting(*arguments):
+        next_event = events(*arguments)
+        return lambda: counted.append(1) or next_event()
+
+    monkeypatch.setattr(yaml_values, "events", counting)
+    assert [document.locate("spec") for document in documents] == [f"in.yaml:{4 + 2 * i}" for i in range(500)]
+    assert len(counted) <= 10 * 500
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "l0: &l0 [x]\n" + "".join(f"l{i + 1}: &l{i + 1} [{f'*l{i}, ' * 9}]\n" for i in range(10)),
+        f"a: &a {'x' * 100_000}\nb: [{'*a, ' * 1000}]",
+        f"---\na: &a [{'x, ' * 1000}]\nb: [{'*a, ' * 100}]\n" * 30,
+    ],
+    ids=["nested", "long text", "many documents"],
+)
+def test_aliases_are_limited(text):
+    assert "aliases repeat too much: more than 2,000,000 values or 64 MiB" in refusal(write(text))
+
+
+@pytest.mark.parametrize("form", ['{{"a": {}}}', "a: {}"], ids=["json", "yaml"])
+def test_depth_is_limited(form):
+    def nested(levels):
+        return form.format("[" * (levels - 1) + "]" * (levels - 1))
+
+    assert json.dumps(value(nested(limits.DEPTH)), indent=1).count("[") == limits.DEPTH - 1
+    for levels in (limits.DEPTH + 1, 1_000_000):
+        assert "nested too deeply: more than 256 levels" in refusal(write(nested(levels)))
+
+
+def test_aliases_count_for_the_depth():
+    assert "nested too deeply" in refusal(write(f"a: &a {'[' * 200}{']' * 200}\nb: {'[' * 200}*a{']' * 200}"))
+
+
+def test_size_is_limited_for_files_and_standard_input_together(monkeypatch):
+    with Path("huge.yaml").open("wb") as huge:
+        huge.truncate(2 << 30)
+    assert refusal("huge.yaml").startswith("huge.yaml: the input is too large: more than 256 MiB")
+
+    monkeypatch.setattr(limits, "BYTES", 2 << 20)
+    content = b"kind: A #" + b"x" * (1 << 20)
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(content * 50)))
+    assert refusal(write(content), "-").startswith("-: the input is too large")
+    assert sys.stdin.buffer.tell() <= 2 << 20
+
+
+def test_the_number_of_values_is_limited():
+    assert "too many values: more than 16,000,000" in refusal(write(b"[" + b"{}," * (limits.VALUES // 2)))
