@@ -68,3 +68,17 @@ def test_other_causes_are_left_to_the_manual():
     assert cost_advice("parameters.list.sort()[0]") == "docs/cel.md says what to write instead"
     harmless = 'parameters.?a.orValue("") == "x" ? parameters.list.sort()[0] : ""'
     assert "so write" not in cost_advice(harmless)
+
+
+def test_lint_accepts_what_it_advises(cli):
+    def lint(expression, code):
+        driver = {
+            "apiVersion": "sharingaffinity.dev/v1alpha1",
+            "kind": "SharingAffinityDriver",
+            "metadata": {"name": "nic.example.com"},
+            "spec": {"sharingAffinity": [{"name": "vlan", "expression": expression}]},
+        }
+        return cli.answer("lint", "-f", cli.file(driver), code=code)["findings"]
+
+    (finding,) = lint("string(parameters.?link.?vlan.orValue(1))", 1)
+    assert lint(finding["message"].partition("so write: ")[2], 0) == []

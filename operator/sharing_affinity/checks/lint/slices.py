@@ -20,6 +20,7 @@ from sharing_affinity.api import (
     parse_slice,
     parse_taint_rule,
 )
+from sharing_affinity.api.cost_advice import cost_advice
 from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
 from sharing_affinity.manifests.documents import Document
 
@@ -130,7 +131,7 @@ def _extractors(
                 path,
                 "cost",
                 f"{extractor.name}: the estimated cost {cost}, over the pool's budget of "
-                f"{names.POOL_COST_BUDGET}; docs/cel.md says what to write instead",
+                f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}",
             )
 
 
