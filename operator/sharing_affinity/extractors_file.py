@@ -6,7 +6,8 @@
         kind: NICConfig
         expression: parameters.subnetID
 
-The rules are those of SharingAffinitySlices. Every mistake is reported with its line.
+The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``default`` in
+its entries, and ``configPrecedence`` beside them. Every mistake is reported with its line.
 """
 
 from __future__ import annotations
@@ -18,7 +19,8 @@ from typing import Any
 import yaml
 
 from sharing_affinity.api import Extractor, names
-from sharing_affinity.api.extractors import ANY, FIELDS, extractor_problems
+from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.extractors import ANY, DEFAULT, LAST, PRECEDENCE, extractor_problems
 from sharing_affinity.extraction import CelEvaluator
 
 FIELD = "sharingAffinity"
@@ -41,8 +43,9 @@ def load(path: Path) -> str:
         raise FileError(f"{path}: {getattr(error, 'strerror', None) or error}") from error
 
 
-def parse(text: str, file: str = "-") -> tuple[Extractor, ...]:
-    """The extractors in ``text``; ``file`` is its name in messages. Raises FileError."""
+def parse(text: str, file: str = "-", *, of_driver: bool = False) -> tuple[Extractor, ...]:
+    """The extractors in ``text``; ``file`` is its name in messages. ``of_driver`` allows the fields of a
+    SharingAffinityDriver. Raises FileError."""
     try:
         root = yaml.compose(text, Loader=yaml.SafeLoader)
     except yaml.MarkedYAMLError as error:
@@ -51,33 +54,37 @@ def parse(text: str, file: str = "-") -> tuple[Extractor, ...]:
     except yaml.YAMLError as error:
         raise FileError(f"{file}:1: not YAML: {error}") from error
     found: dict[int, Extractor] = {}
-    problems = [*_entries(root, found), *_extractor_problems(found)]
+    problems = [*_entries(root, found, of_driver), *_extractor_problems(found)]
     if problems:
         raise FileError("\n".join(f"{file}:{line}: {problem}" for line, problem in sorted(problems)))
     return tuple(sorted(found.values(), key=lambda extractor: extractor.name))
 
 
-def _entries(root: Any, found: dict[int, Extractor]) -> Iterator[tuple[int, str]]:
+def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterator[tuple[int, str]]:
     """Collect the entries by line, and yield what is not as in the example above."""
     fields = _fields(root)
     entries = fields.get(FIELD)
+    precedence = fields.pop(PRECEDENCE, None) if of_driver else None
+    if precedence is not None and precedence.value != LAST:
+        yield _line(precedence), f"{PRECEDENCE}: must be {LAST}"
+    optional = ("apiGroup", "kind", DEFAULT) if of_driver else ("apiGroup", "kind")
     if fields.keys() != {FIELD} or not isinstance(entries, yaml.SequenceNode) or not entries.value:
         yield _line(root), f"the file needs one field, {FIELD}: a list of name and expression"
         return
     for entry in entries.value:
         fields = _fields(entry)
-        if not {"name", "expression"} <= fields.keys() <= set(FIELDS):
+        if fields.keys() - set(optional) != {"name", "expression"}:
             yield (
                 _line(entry),
-                "an entry needs the fields name and expression, and can have apiGroup and kind",
+                f"an entry needs the fields name and expression, and can have {', '.join(optional)}",
             )
         elif wrong := [name for name, value in fields.items() if value.tag != "tag:yaml.org,2002:str"]:
             yield _line(fields[wrong[0]]), f"{wrong[0]}: must be a string; put it in quotes"
         else:
             texts = {field: value.value for field, value in fields.items()}
-            found[_line(entry)] = Extractor(
-                texts["name"], texts["expression"], texts.get("apiGroup", ANY), texts.get("kind", ANY)
-            )
+            scope = texts.get("apiGroup", ANY), texts.get("kind", ANY)
+            rules = texts.get(DEFAULT, ""), precedence is not None
+            found[_line(entry)] = Extractor(texts["name"], texts["expression"], *scope, *rules)
 
 
 def _extractor_problems(found: dict[int, Extractor]) -> Iterator[tuple[int, str]]:
@@ -97,7 +104,7 @@ def _extractor_problems(found: dict[int, Extractor]) -> Iterator[tuple[int, str]
                 yield (
                     line,
                     f"{extractor.name}: the extractors up to here have an estimated cost of {total}, over "
-                    f"the budget of {names.POOL_COST_BUDGET}; docs/cel.md says how to reduce it",
+                    f"the budget of {names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}",
                 )
                 return
 

@@ -52,3 +52,13 @@ def test_every_mistake_is_reported_with_its_line(text: str, problems: list[str])
     assert len(lines) == len(problems), lines
     for line, start in zip(lines, problems, strict=True):
         assert line.startswith(start)
+
+
+def test_only_a_list_for_a_sharing_affinity_driver_has_default_and_precedence() -> None:
+    text = f"configPrecedence: Last\n{GOOD}    default: blue\n"
+    (found,) = extractors_file.parse(text, of_driver=True)
+    assert (found.default, found.last_only) == ("blue", True)
+    with pytest.raises(extractors_file.FileError, match="f:2: an entry needs"):
+        extractors_file.parse(f"{GOOD}    default: blue\n", "f")
+    with pytest.raises(extractors_file.FileError, match="f:1: configPrecedence: must be Last"):
+        extractors_file.parse(text.replace("Last", "First"), "f", of_driver=True)

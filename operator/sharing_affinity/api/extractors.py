@@ -80,9 +80,9 @@ def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extrac
 
 def _read(entry: Reader, unsupported: list[str], *more_fields: str) -> Extractor:
     unsupported.extend(entry.unknown(*FIELDS, *more_fields))
-    texts = entry.text("name", None), entry.text("expression", None)
-    scope = entry.text("apiGroup") or ANY, entry.text("kind") or ANY
-    return Extractor(*map(sys.intern, (*texts, *scope)))
+    name, expression = entry.text("name", None), entry.text("expression", None)
+    group, kind = entry.text("apiGroup") or ANY, entry.text("kind") or ANY
+    return Extractor(sys.intern(name), sys.intern(expression), sys.intern(group), sys.intern(kind))
 
 
 def same_extractors(one: Iterable[Extractor], other: Iterable[Extractor]) -> bool:

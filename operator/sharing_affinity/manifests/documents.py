@@ -57,7 +57,12 @@ def read(files: Iterable[str], recursive: bool = False) -> list[Document]:
 
     Raises :class:`InputError`.
     """
-    return _unwrapped(_values(files, recursive))
+    return parse(sources.read(files, recursive))
+
+
+def parse(texts: Iterable[sources.Source]) -> list[Document]:
+    """As :func:`read`, for files that were read already."""
+    return _unwrapped(_values(texts))
 
 
 def read_parameters(file: str, recursive: bool = False) -> tuple[list[Document], Any]:
@@ -66,7 +71,7 @@ def read_parameters(file: str, recursive: bool = False) -> tuple[list[Document],
 
     Raises :class:`InputError`.
     """
-    values = _values([file], recursive)
+    values = _values(sources.read([file], recursive))
     heads = [value.raw for value in values if isinstance(value.raw, dict)]
     if any(
         str(raw.get("apiVersion")).startswith("resource.k8s.io/") or raw.get("kind") == "List"
@@ -85,11 +90,11 @@ def warn(lines: Iterable[str]) -> None:
         print(f"warning: {line}", file=sys.stderr)
 
 
-def _values(files: Iterable[str], recursive: bool) -> list[Document]:
+def _values(texts: Iterable[sources.Source]) -> list[Document]:
     values: list[Document] = []
     problems: list[str] = []
     repeated = Repeated()
-    for source in sources.read(files, recursive):
+    for source in texts:
         lines = Lines(source)
         try:
             for parsed in parsing.documents(source.text, repeated):

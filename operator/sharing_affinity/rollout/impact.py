@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from sharing_affinity.api import AllocationResult, Claim, Extractor, KeyMap
+from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap
 from sharing_affinity.api.extractors import same_extractors
 from sharing_affinity.extraction import (
     Evaluator,
@@ -93,7 +93,10 @@ def impact(
                 results.setdefault((result.pool, result.device), []).append((claim, result))
 
     def occupancy(pool: str, device: str, extractors: Extractors) -> Occupancy:
-        return derive(_hold(*held, extractors, evaluator) for held in results.get((pool, device), ()))
+        managed = bool(extractors or before[pool])
+        return derive(
+            _hold(*held, extractors, evaluator, managed) for held in results.get((pool, device), ())
+        )
 
     changes = []
     for pool, listed in pools.items():
@@ -106,27 +109,37 @@ def impact(
 
 
 def stranded(
-    driver: str, before: Extractors, after: Extractors, claims: Iterable[Claim], evaluator: Evaluator
+    driver: str,
+    before: Extractors,
+    after: Extractors,
+    claims: Iterable[Claim],
+    evaluator: Evaluator,
+    classes: Iterable[DeviceClass] = (),
 ) -> tuple[StrandedClaim, ...]:
-    """Pending claims whose own configs satisfy the old extractors, but not the new ones."""
+    """Pending claims that satisfy the old extractors, but not the new ones. ``classes`` are those with
+    devices of the driver."""
     found = []
+    of_class = {device_class.meta.name: device_class.configs for device_class in classes}
     for claim in claims:
         if claim.allocation is not None:
             continue
-        for request in claim.requests:
-            configs = in_scope_configs(claim.configs, driver, request.name)
-            if configs and isinstance(extract(before, configs, evaluator), Extracted):
+        for name, spec in (way for request in claim.requests for way in request.alternatives()):
+            configs = in_scope_configs(of_class.get(spec.device_class, ()) + claim.configs, driver, name)
+            concerned = not spec.admin and (configs or spec.device_class in of_class)
+            if concerned and isinstance(extract(before, configs, evaluator), Extracted):
                 keys, problem = _keys(extract(after, configs, evaluator))
                 if keys is None:
-                    found.append(StrandedClaim(*claim.key, request.name, problem))
+                    found.append(StrandedClaim(*claim.key, name, problem))
     return tuple(sorted(found))
 
 
-def _hold(claim: Claim, result: AllocationResult, extractors: Extractors, evaluator: Evaluator) -> Hold:
+def _hold(
+    claim: Claim, result: AllocationResult, extractors: Extractors, evaluator: Evaluator, managed: bool
+) -> Hold:
     allocation, record = claim.allocation, claim.record
     assert allocation is not None
     recorded = None
-    if extractors and record is not None and allocation.fits(record):
+    if managed and record is not None and allocation.fits(record):
         recorded = next(entry.keys for entry in record.results if entry.identity == result.identity)
 
     configs = in_scope_configs(allocation.configs, result.driver, result.request)

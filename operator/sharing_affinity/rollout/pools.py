@@ -5,16 +5,27 @@ pools at once."""
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from sharing_affinity.api import BadObject, Claim, Extractor, parse_affinity_driver, parse_claim
+from sharing_affinity.api import (
+    BadObject,
+    Claim,
+    DeviceClass,
+    Extractor,
+    fence_of,
+    parse_affinity_driver,
+    parse_claim,
+)
+from sharing_affinity.api.extractors import LAST, PRECEDENCE, same_extractors
 from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_rollout
+from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES
+from sharing_affinity.runtime.kube.kinds import CLAIMS, CLASSES, DRIVERS, METADATA, SLICES
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,10 +105,31 @@ async def start(client: Client, pool: LivePool, rollout: Rollout) -> bool:
     return True
 
 
-async def declare(client: Client, declared: dict[str, Any], extractors: Iterable[Extractor]) -> None:
-    """Replace the extractors of a SharingAffinityDriver. Raises `ApiError` and `NoAnswerError`."""
+async def declare(client: Client, declared: dict[str, Any], extractors: Sequence[Extractor]) -> bool:
+    """Replace the extractors of a SharingAffinityDriver. False, and no change, if its definition is too old
+    to store them. Raises `ApiError` and `NoAnswerError`."""
     metadata = declared["metadata"]
-    entries = [extractor.as_json() for extractor in extractors]
+    spec = {
+        "sharingAffinity": [extractor.as_json() for extractor in extractors],
+        PRECEDENCE: LAST if any(extractor.last_only for extractor in extractors) else None,
+    }
     # Without the resourceVersion: the operator writes the status meanwhile.
-    body = {"metadata": {"uid": metadata["uid"]}, "spec": {"sharingAffinity": entries}}
-    await client.request("PATCH", DRIVERS.item("", metadata["name"]), body=body, content_type=MERGE_PATCH)
+    body = {"metadata": {"uid": metadata["uid"]}, "spec": spec}
+    for params in ({"dryRun": "All"}, None):
+        path = DRIVERS.item("", metadata["name"])
+        stored = await client.request("PATCH", path, params=params, body=body, content_type=MERGE_PATCH)
+        if not same_extractors(parse_affinity_driver(stored).extractors, extractors):
+            return False
+    return True
+
+
+async def classes_of(client: Client, driver: str) -> list[DeviceClass]:
+    """Read the DeviceClasses that match a device of the driver. Raises `ApiError` and `NoAnswerError`."""
+    engine = Engine()
+    for raw in await snapshot.read(client, (CLASSES, SLICES)):
+        engine.observe(Applied(raw))
+    engine.observe(Applied(fence_of(driver, "")))
+    snapshot.settle(engine)
+    classes = engine.published()[0]
+    found = FencedClasses().find(classes, engine.driver_pools(driver))
+    return [device_class for device_class in classes if device_class.meta.name in found]

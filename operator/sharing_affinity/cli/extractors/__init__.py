@@ -11,6 +11,7 @@ examples:
   sharing-affinity extractors status --driver nic.example.com
   sharing-affinity extractors plan --driver nic.example.com -f keys.yaml
   sharing-affinity extractors apply --driver nic.example.com -f keys.yaml
+  sharing-affinity extractors plan -f driver.yaml
 
 Exit code: 0 if done, 1 if a device in use would take no new claims, or if a
 pool was skipped.
@@ -37,7 +38,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     for action in (plan, apply):
         change = action.add_mutually_exclusive_group(required=True)
         change.add_argument(
-            "-f", "--extractors", metavar="FILE", help="replace all extractors by those in FILE"
+            "-f",
+            "--extractors",
+            metavar="FILE",
+            help="replace all extractors by those in FILE: a list, or a SharingAffinityDriver",
         )
         change.add_argument(
             "--retire",
@@ -69,7 +73,13 @@ def _action(
     from sharing_affinity.cli import _arguments
 
     action = actions.add_parser(name, help=text, description=f"{text[0].upper()}{text[1:]}.")
-    action.add_argument("--driver", required=True, metavar="NAME", help="name of the DRA driver")
+    takes_file = name in ("plan", "apply")
+    action.add_argument(
+        "--driver",
+        required=not takes_file,
+        metavar="NAME",
+        help="name of the DRA driver" + (" (default: that of the manifest in FILE)" if takes_file else ""),
+    )
     action.add_argument("--pool", action="append", metavar="NAME", help="only this pool; repeatable")
     _arguments.add_cluster(action)
     return action

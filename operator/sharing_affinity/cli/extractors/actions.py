@@ -8,13 +8,13 @@ import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
     from sharing_affinity.api import Extractor
+    from sharing_affinity.cli.extractors.wanted import Wanted
     from sharing_affinity.rollout.impact import PoolChange
     from sharing_affinity.rollout.pools import LivePool, Snapshot
     from sharing_affinity.runtime.kube.client import Client
@@ -28,13 +28,16 @@ async def _plan(client: Client, args: argparse.Namespace) -> int:
     from sharing_affinity.cli.extractors import printing
     from sharing_affinity.extraction import CelEvaluator
     from sharing_affinity.rollout.impact import stranded
+    from sharing_affinity.rollout.pools import classes_of
 
     wanted = _wanted(args)
     now = await _read(client, args)
-    changes = _changes(now, args.driver, wanted)
-    evaluator = CelEvaluator()
+    changes = _changes(now, args.driver, wanted.of)
+    evaluator, classes = CelEvaluator(), await classes_of(client, args.driver)
     sets = {(change.before, change.after) for change in changes if change.before}
-    claims = sorted({c for pair in sets for c in stranded(args.driver, *pair, now.claims, evaluator)})
+    claims = sorted(
+        {c for pair in sets for c in stranded(args.driver, *pair, now.claims, evaluator, classes)}
+    )
     if args.output == "table":
         printing.show(changes, claims)
     else:
@@ -55,7 +58,12 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
     explained: set[str] = set()
     while True:
         now = await _read(client, args)
-        changes = _changes(now, args.driver, wanted)
+        if wanted.manifest and now.declared is None:
+            raise CommandError(
+                f"SharingAffinityDriver {args.driver} does not exist; check the file with "
+                "`sharing-affinity preflight -f`, and create it with kubectl"
+            )
+        changes = _changes(now, args.driver, wanted.of)
         of_object = [change for change in changes if now.declared and not now.pools[change.pool].metadata]
         others = [change for change in changes if change not in of_object]
         skipped, pending, raced = await _roll_out(client, now.pools, others, args)
@@ -126,7 +134,10 @@ async def _declare(
     refused = [c for c in changes if (c.breaks and not args.force) or (args.idle_only and not c.idle)]
     if refused:
         return refused
-    await declare(client, now.declared, changes[0].after)
+    if not await declare(client, now.declared, changes[0].after):
+        raise CommandError(
+            f"{name}: the API server would drop fields; upgrade the custom resource definitions"
+        )
     print(f"{name}: {printing.difference(changes[0])}")
     return []
 
@@ -152,7 +163,7 @@ async def _status(client: Client, args: argparse.Namespace) -> int:
     from sharing_affinity.cli.extractors import printing
 
     now = await _read(client, args)
-    changes = _changes(now, args.driver, lambda pool, published: published)
+    changes = _changes(now, args.driver, lambda _, pool: pool.extractors)
     if args.output != "table":
         content = [{**printing.as_json(c), "rolledOut": _progress(now.pools[c.pool])} for c in changes]
         sys.stdout.write(formats.as_text({"pools": content}, args.output))
@@ -197,35 +208,22 @@ async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
     return replace(now, pools={name: now.pools[name] for name in sorted(chosen)})
 
 
-Wanted = Callable[[str, "tuple[Extractor, ...]"], "tuple[Extractor, ...]"]
-
-
 def _wanted(args: argparse.Namespace) -> Wanted:
-    """From a pool's published extractors to those after the change."""
-    from sharing_affinity import extractors_file
+    """Read the change. A manifest names the driver for all that follows."""
+    from sharing_affinity.cli.extractors import wanted
 
-    if args.extractors is not None:
-        whole = extractors_file.read(Path(args.extractors))
-        return lambda pool, published: whole
-
-    def without(pool: str, published: tuple[Extractor, ...]) -> tuple[Extractor, ...]:
-        left = tuple(extractor for extractor in published if extractor.name not in args.retire)
-        if published and not left:
-            raise CommandError(
-                f"pool {pool}: no key would be left; turn sharing affinity off for the driver instead"
-            )
-        return left
-
-    return without
+    found = wanted.read(args)
+    args.driver = found.driver
+    return found
 
 
-def _changes(now: Snapshot, driver: str, wanted: Wanted) -> Any:
+def _changes(now: Snapshot, driver: str, wanted: Callable[[str, LivePool], tuple[Extractor, ...]]) -> Any:
     from sharing_affinity.extraction import CelEvaluator
     from sharing_affinity.rollout.impact import impact
 
     devices = {name: pool.devices for name, pool in now.pools.items()}
     before = {name: pool.extractors for name, pool in now.pools.items()}
-    after = {name: wanted(name, extractors) for name, extractors in before.items()}
+    after = {name: wanted(name, pool) for name, pool in now.pools.items()}
     return impact(driver, devices, before, after, now.claims, CelEvaluator())
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from sharing_affinity.api import Extractor, keys
+from sharing_affinity.api.extractors import PRECEDENCE
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.locks import Occupancy
 from sharing_affinity.rollout.impact import DeviceChange, PoolChange, StrandedClaim
@@ -33,7 +34,7 @@ def show(changes: Iterable[PoolChange], stranded: Sequence[StrandedClaim]) -> No
     if any(change.breaks for change in changes):
         print(f"\n{REMEDY}")
     if stranded:
-        print("\nPending claims that would have no key, unless their DeviceClass supplies it:")
+        print("\nPending claims that would have no key:")
         for claim in stranded:
             print(f"  {claim.namespace}/{claim.claim}, request {claim.request}: {claim.problem}")
 
@@ -63,19 +64,23 @@ def _problems(change: PoolChange) -> Iterable[str]:
 
 def difference(change: PoolChange) -> str:
     """Which keys a change adds, changes and removes."""
-    old = {extractor.name: extractor for extractor in change.before}
-    new = {extractor.name: extractor for extractor in change.after}
+    old = {extractor.name: extractor.as_json() for extractor in change.before}
+    new = {extractor.name: extractor.as_json() for extractor in change.after}
     parts = [
         ("adds", new.keys() - old.keys()),
         ("changes", {name for name in old.keys() & new.keys() if old[name] != new[name]}),
         ("removes", old.keys() - new.keys()),
     ]
-    return "; ".join(f"{verb} {', '.join(sorted(names))}" for verb, names in parts if names) or "no change"
+    told = [f"{verb} {', '.join(sorted(names))}" for verb, names in parts if names]
+    was_last, is_last = (any(e.last_only for e in side) for side in (change.before, change.after))
+    if was_last != is_last:
+        told.append(f"{'sets' if is_last else 'removes'} {PRECEDENCE}")
+    return "; ".join(told) or "no change"
 
 
 def state(device: Occupancy, extractors: Sequence[Extractor]) -> str:
     """The device's state; a pool without extractors is not managed by the operator."""
-    return device.state.value if extractors else "Unmanaged"
+    return device.state.value if extractors or device.doubt else "Unmanaged"
 
 
 def lock(device: Occupancy, extractors: Sequence[Extractor]) -> str:

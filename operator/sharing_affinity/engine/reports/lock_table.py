@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from sharing_affinity.api import Extractor, Quantity, names, quantity
+from sharing_affinity.api.cost_advice import cost_advice
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -139,7 +140,7 @@ class _Acceptance(NamedTuple):
     broken: str = ""
 
 
-def _accept(state: ClusterState, extractors: Iterable[Extractor]) -> _Acceptance:
+def _accept(state: ClusterState, extractors: Collection[Extractor]) -> _Acceptance:
     total = 0
     for extractor in extractors:
         cost = state.pool_cache.estimate(extractor.expression)
@@ -150,7 +151,8 @@ def _accept(state: ClusterState, extractors: Iterable[Extractor]) -> _Acceptance
         total += cost
     if total > names.POOL_COST_BUDGET:
         message = f"its expressions may cost {total}, over the budget of {names.POOL_COST_BUDGET}"
-        return _Acceptance(False, SliceReason.TOO_EXPENSIVE, message, total)
+        advice = cost_advice(*(extractor.expression for extractor in extractors))
+        return _Acceptance(False, SliceReason.TOO_EXPENSIVE, f"{message}; {advice}", total)
     return _Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
 
 

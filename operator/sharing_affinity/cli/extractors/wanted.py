@@ -1,0 +1,77 @@
+"""The change that the arguments of ``extractors plan`` and ``apply`` ask for."""
+
+from __future__ import annotations
+
+import argparse
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from sharing_affinity import extractors_file
+from sharing_affinity.api import Extractor, names
+from sharing_affinity.checks import driver_manifests
+from sharing_affinity.command_errors import CommandError
+from sharing_affinity.manifests import documents, sources
+from sharing_affinity.rollout.pools import LivePool
+
+Extractors = tuple[Extractor, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """``of`` takes the name and the state of a pool, and returns its extractors after the change.
+    ``manifest``: the change is a whole SharingAffinityDriver."""
+
+    driver: str
+    of: Callable[[str, LivePool], Extractors]
+    manifest: bool = False
+
+
+def read(args: argparse.Namespace) -> Wanted:
+    """Raises `CommandError` and `extractors_file.FileError`."""
+    if args.extractors is None:
+        return Wanted(_driver(args), lambda name, pool: _without(name, pool, args.retire))
+    texts = sources.read([args.extractors])
+    if len(texts) == 1 and _is_list(texts[0].text):
+        listed = extractors_file.parse(texts[0].text, texts[0].file, of_driver=True)
+        return Wanted(_driver(args), lambda name, pool: _listed(name, pool, listed))
+    found = driver_manifests.accepted(documents.parse(texts), args.extractors)
+    chosen = [driver for name, driver in found.items() if args.driver in (None, name)]
+    if len(chosen) != 1:
+        raise CommandError(f"set --driver to a {names.DRIVER_KIND} of {args.extractors}: {', '.join(found)}")
+    declared = tuple(sorted(chosen[0].extractors, key=lambda extractor: extractor.name))
+    # The extractors that a driver publishes itself have priority.
+    return Wanted(chosen[0].meta.name, lambda _, pool: pool.extractors if pool.metadata else declared, True)
+
+
+def _is_list(text: str) -> bool:
+    """Whether a file is a list of extractors, valid or not. Its expressions may mention apiVersion."""
+    return "apiVersion" not in text or (
+        re.search(rf"(?m)^{extractors_file.FIELD}:|\A\s*{{\s*\"?{extractors_file.FIELD}", text) is not None
+    )
+
+
+def _driver(args: argparse.Namespace) -> str:
+    if args.driver is None:
+        raise CommandError(f"--driver is required, unless -f names a {names.DRIVER_KIND}")
+    return str(args.driver)
+
+
+def _listed(name: str, pool: LivePool, listed: Extractors) -> Extractors:
+    if pool.metadata and any(extractor.default or extractor.last_only for extractor in listed):
+        raise CommandError(
+            f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has default and "
+            "configPrecedence"
+        )
+    # A list replaces the extractors, and leaves the other fields of the object alone.
+    keeps_last = any(extractor.last_only for extractor in pool.extractors)
+    return tuple(replace(extractor, last_only=True) for extractor in listed) if keeps_last else listed
+
+
+def _without(name: str, pool: LivePool, retired: list[str]) -> Extractors:
+    left = tuple(extractor for extractor in pool.extractors if extractor.name not in retired)
+    if pool.extractors and not left:
+        raise CommandError(
+            f"pool {name}: no key would be left; turn sharing affinity off for the driver instead"
+        )
+    return left
