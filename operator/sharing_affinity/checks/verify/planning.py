@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import DeviceConfig, names
 from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
 from sharing_affinity.command_errors import FINDINGS, CommandError
 from sharing_affinity.engine import Applied, Engine, Options, Placed
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
@@ -92,13 +93,19 @@ def read(files: Iterable[str], driver: str) -> list[Any]:
     return found
 
 
-def plan(objects: Iterable[JSON], driver: str, configs: Sequence[Any], device_class: str | None) -> Plan:
+def plan(
+    objects: Iterable[JSON],
+    driver: str,
+    configs: Sequence[Any],
+    device_class: str | None,
+    version: KubernetesVersion = DEFAULT_VERSION,
+) -> Plan:
     """Choose the DeviceClass, two configurations, and a node without pods that use the driver's devices.
 
     Raises `CommandError` if there is none.
     """
     # The operator creates beta DeviceTaintRules only if it counts them.
-    engine = Engine(Options(fence_settle=0.0, rule_fences=True))
+    engine = Engine(Options(fence_settle=0.0, rule_fences=True, kubernetes_version=version))
     taints = {}
     for raw in objects:
         engine.observe(Applied(raw), offline.EPOCH)

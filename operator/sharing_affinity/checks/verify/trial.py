@@ -53,7 +53,8 @@ async def check(
     ]
     if missing := await preflight.missing_permissions(client, needed):
         raise CommandError("\n".join(missing), NO_ACCESS)
-    plan = planning.plan(await snapshot.read(client, ESSENTIAL), driver, configs, device_class)
+    version = await snapshot.kubernetes_version(client)
+    plan = planning.plan(await snapshot.read(client, ESSENTIAL), driver, configs, device_class, version)
     trial = Trial(client, plan, image or await _operator_image(client))
     # A closed terminal ends the test like Ctrl-C.
     for number in (signal.SIGTERM, signal.SIGHUP):
