@@ -11,31 +11,22 @@ They run only while this replica leads; a new leader sees all objects again.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from random import Random
-from typing import Any, Final
+from typing import Any
 
 import kopf
 import structlog
 
-from sharing_affinity.api import BadObject, Claim, fence_of, names, parse_claim
-from sharing_affinity.api.reader import format_time
-from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
-from sharing_affinity.engine import DriverStatus, Engine
-from sharing_affinity.engine.reports.side_effects import SideEffects, reached, side_effects
+from sharing_affinity.api import fence_of, names
+from sharing_affinity.engine import DriverStatus
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES, Kind
+from sharing_affinity.runtime.kube.kinds import DRIVERS, Kind
 from sharing_affinity.runtime.process.pacing import backoff
-from sharing_affinity.runtime.reporting.statuses import make_condition
-from sharing_affinity.runtime.reporting.views import apply_status
-
-Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
-
-FIELD_MANAGER: Final = "sharing-affinity-fence"
+from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected
 
 log = structlog.get_logger("fence")
 
@@ -58,6 +49,7 @@ class Fences:
 
     def __init__(self, client: Client, ask: Ask, leading: Callable[[], bool], rules: Kind) -> None:
         self._client, self._ask, self._leading, self.rules = client, ask, leading, rules
+        self.others = OthersAffected(client, ask, leading)
 
     async def keep(self, name: str) -> None:
         """Return when the fence stands, or the object of this name is not there or cannot be used."""
@@ -90,10 +82,9 @@ class Fences:
             return True  # without usable extractors the devices would be nobody's; a correction calls again
         body = {**fence_of(name, driver["metadata"]["uid"]), "apiVersion": self.rules.group_version}
         if rule is None:
-            effects = await self._side_effects(name)
-            await self._show(driver, effects)
+            affected = await self.others.show(name, status.uid, status.generation)
             await self._write("POST", self.rules.path, body)
-            log.info("devices fenced", driver=name, rule=body["metadata"]["name"], affected=effects.message)
+            log.info("devices fenced", driver=name, rule=body["metadata"]["name"], affected=affected)
             return True
         # Without timeAdded, the fence is as young as this write. A rule that only lacks its owner had no gap.
         if _taints_all(rule, name):
@@ -106,37 +97,6 @@ class Fences:
     async def _status(self, name: str) -> DriverStatus | None:
         found: tuple[DriverStatus, ...] = await self._ask(lambda e: e.driver_statuses(time.time()))
         return next((status for status in found if status.name == name), None)
-
-    async def _side_effects(self, name: str) -> SideEffects:
-        classes, claims, pools = await self._ask(
-            lambda e: (e.published()[0], e.open_claims(), e.driver_pools(name))
-        )
-        found = reached(classes, pools)
-        return side_effects(found, classes, claims, await self._templates())
-
-    async def _templates(self) -> list[Claim]:
-        """Every ResourceClaimTemplate as a claim that it would make."""
-        found: list[Claim] = []
-        for item in await snapshot.read(self._client, [TEMPLATES]):
-            body = {"kind": "ResourceClaim", "metadata": item["metadata"], "spec": item["spec"]["spec"]}
-            with contextlib.suppress(BadObject):
-                found.append(parse_claim(body))
-        return found
-
-    async def _show(self, driver: Mapping[str, Any], effects: SideEffects) -> None:
-        """Say what will change for others, before it does."""
-        affected, metadata = bool(effects.message), driver["metadata"]
-        message = (
-            effects.message or "no claim, template or DeviceClass relies on kube-scheduler for these devices"
-        )
-        reason = DriverReason.WORKLOADS_AFFECTED if affected else DriverReason.NOTHING_AFFECTED
-        condition = {
-            **make_condition(OTHERS_AFFECTED, affected, reason, message),
-            "observedGeneration": metadata.get("generation", 0),
-            "lastTransitionTime": format_time(time.time()),
-        }
-        status = {"conditions": [condition]}
-        await apply_status(self._client, DRIVERS, metadata["name"], status, metadata["uid"], FIELD_MANAGER)
 
     async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> None:
         if self._leading():

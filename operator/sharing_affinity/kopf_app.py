@@ -151,7 +151,7 @@ class DriverHandlers:
         # It warns that signals are ignored in this thread, as they should be.
         logging.getLogger("kopf._core.reactor.running").setLevel(logging.ERROR)
         sessions = Sessions(login)
-        looking = asyncio.create_task(look())
+        beside = [asyncio.create_task(look())]
         try:
             async with Client(login) as client:
                 fences = Fences(client, self._ask, self._wanted, self._replica.feed(TAINT_RULES).kind)
@@ -161,11 +161,13 @@ class DriverHandlers:
                 async def log_in(**_: Any) -> kopf.AiohttpSession:
                     return await sessions.open()
 
+                beside.append(asyncio.create_task(fences.others.run()))
                 await kopf.operator(
                     registry=registry, settings=settings, clusterwide=True, standalone=True, stop_flag=stop
                 )
         finally:
-            looking.cancel()
+            for task in beside:
+                task.cancel()
 
     async def _ask(self, question: Callable[[Engine], Any]) -> Any:
         asked = asyncio.run_coroutine_threadsafe(self._replica.controller.ask(question), self._loop)

@@ -36,7 +36,7 @@ rules:
     resourceNames: [sharing-affinity-operator]
     verbs: [get]
 ---
-# All that `explain` and `doctor` look at, and the objects that administrators write.
+# All that `explain`, `doctor` and `preflight -f` look at, and the objects that administrators write.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -53,6 +53,9 @@ rules:
   - apiGroups: [resource.k8s.io]
     resources: [resourceslices, resourceclaims, deviceclasses, devicetaintrules]
     verbs: [get, list, watch]
+  - apiGroups: [resource.k8s.io]
+    resources: [resourceclaimtemplates]
+    verbs: [list]
   - apiGroups: [""]
     resources: [pods, nodes, persistentvolumes, persistentvolumeclaims]
     verbs: [list]

@@ -112,6 +112,7 @@ class DriverReason(StrEnum):
     OWN_EXTRACTORS = "OwnExtractors"
     WORKLOADS_AFFECTED = "WorkloadsAffected"
     NOTHING_AFFECTED = "NothingAffected"
+    NOT_CHECKED = "NotChecked"
 
 
 POD_CONDITION_REASONS: Final = (
@@ -148,6 +149,10 @@ CONDITION_REASONS: Final = {
     ),
     KEYS_CONSISTENT: (DriverReason.EQUAL_KEYS, NoticeReason.MIXED_KEYS),
     OVERRIDDEN: (DriverReason.OWN_EXTRACTORS,),
-    OTHERS_AFFECTED: (DriverReason.WORKLOADS_AFFECTED, DriverReason.NOTHING_AFFECTED),
+    OTHERS_AFFECTED: (
+        DriverReason.WORKLOADS_AFFECTED,
+        DriverReason.NOTHING_AFFECTED,
+        DriverReason.NOT_CHECKED,
+    ),
     CLAIMS_ALLOCATED: POD_CONDITION_REASONS,
 }

@@ -1,5 +1,5 @@
 """``sharing-affinity preflight``: whether a cluster can have sharing affinity, before it is installed or
-upgraded.
+upgraded, and what a SharingAffinityDriver would do to its workloads.
 
 The operator makes some of these checks again when it starts; ``doctor`` is for a driver that does not work.
 """
@@ -8,12 +8,21 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sharing_affinity.checks.verdicts import Finding
+    from sharing_affinity.runtime.kube.client import Client
+
+    Check = Callable[[Client], Awaitable[list[Finding]]]
 
 _EPILOG = """\
 examples:
   sharing-affinity preflight
   sharing-affinity preflight --context production -o json
   helm template CHART -n NAMESPACE | sharing-affinity preflight --manifests -
+  sharing-affinity preflight -f driver.yaml
 
 Exit code: 0 if nothing is wrong, 1 if something is.
 """
@@ -24,10 +33,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "preflight",
-        help="check a cluster before an install or upgrade",
+        help="check a cluster before an install, an upgrade or a new driver",
         description="Check a cluster before an install or upgrade: Kubernetes version, feature gates, your "
         "permissions, rules and quotas that would stop the pods, container runtimes, and claims that the "
-        "admission policies refuse. Nothing is changed.",
+        "admission policies refuse. With -f, list each workload that would wait if the "
+        "SharingAffinityDrivers of the files existed, with the remedy. Nothing is changed.",
         epilog=_EPILOG,
     )
     parser.add_argument(
@@ -45,6 +55,17 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="check the pods of this output of helm template or kubectl kustomize; - for standard input; "
         "repeatable (default: the pods of the default install)",
     )
+    _arguments.add_files(
+        parser,
+        "check these SharingAffinityDrivers instead of an install; DeviceClasses and ResourceClaimTemplates "
+        "beside them count as applied",
+        required=False,
+    )
+    parser.add_argument(
+        "--scheduler-names",
+        metavar="NAME,...",
+        help="with -f, the schedulers whose pods the operator serves (default: the setting of the operator)",
+    )
     _arguments.add_output(parser)
     _arguments.add_cluster(parser)
 
@@ -57,10 +78,36 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
-    from sharing_affinity.checks.preflight import cluster, workloads
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
 
-    install = workloads.read(args.manifests, args.namespace)
-    findings = _access.ask(args, lambda client: cluster.check(client, install))
+    checks = [_install(args)] if args.manifests or not args.filename else []
+    checks += [_adoption(args)] if args.filename else []
+    findings = [finding for check in checks for finding in _access.ask(args, check)]
     return check_results.show(findings, args.output)
+
+
+def _install(args: argparse.Namespace) -> Check:
+    from sharing_affinity.checks.preflight import cluster, workloads
+
+    install = workloads.read(args.manifests, args.namespace)
+    return lambda client: cluster.check(client, install)
+
+
+def _adoption(args: argparse.Namespace) -> Check:
+    from dataclasses import replace
+
+    from sharing_affinity.checks.preflight import adoption
+    from sharing_affinity.inspection import leadership
+
+    proposal = adoption.read(args.filename, args.recursive)
+
+    async def check(client: Client) -> list[Finding]:
+        options = await leadership.options(client)
+        if args.scheduler_names is not None:
+            options = replace(
+                options, scheduler_names=frozenset(filter(None, args.scheduler_names.split(",")))
+            )
+        return await adoption.check(client, proposal, options)
+
+    return check

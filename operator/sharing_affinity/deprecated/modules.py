@@ -43,7 +43,7 @@ MOVED: Final = {
     "engine.pending_pods": "engine.queue.pending_pods",
     "engine.pod_claims": "engine.placement.pod_claims",
     "engine.pool_cache": "engine.state.pool_cache",
-    "engine.side_effects": "engine.reports.side_effects",
+    "engine.side_effects": "deprecated.side_effects",
     "engine.turns": "engine.queue.turns",
     "engine.versions": "engine.state.versions",
     "runtime.claim_writes": "runtime.writes.claim_writes",

@@ -23,6 +23,7 @@ from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.reports import lock_table, mixed_keys
+from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import (
     Changes,
@@ -391,6 +392,10 @@ class Engine:
     def published(self) -> tuple[tuple[DeviceClass, ...], tuple[Pool, ...]]:
         """All DeviceClasses and pools, for :class:`FencedClasses`."""
         return tuple(self._state.classes.values()), tuple(self._state.pools.values())
+
+    def inventory(self) -> Inventory:
+        """The observed objects, for :mod:`adoption`."""
+        return inventory(self._state)
 
     def affinity_pools(self) -> tuple[PoolId, ...]:
         """All affinity pools, including deleted pools with held devices."""

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from typing import Any
 
 from kubernetes_cel.memory import Memory
 from sharing_affinity.allocator import Selectors
@@ -159,14 +160,17 @@ class ClusterState:
         known = self._routes.get(kind) if isinstance(kind, str) else None
         if known is None:
             return Changes()
-        parse, apply, _ = known
         try:
-            view = parse(event.raw)
+            view = known.parse(event.raw)
         except BadObject as problem:
             return self._refuse(problem, event, now)
-        if self.versions.is_late(str(kind), view.meta):
+        return self.take(str(kind), view, now)
+
+    def take(self, kind: str, view: Any, now: float) -> Changes:
+        """Apply an object that is parsed already."""
+        if self.versions.is_late(kind, view.meta):
             return Changes()
-        return apply(view, now)
+        return self._routes[kind].apply(view, now)
 
     def follow(self, version: KubernetesVersion, now: float) -> Changes:
         """Derive again what depends on the version of Kubernetes."""

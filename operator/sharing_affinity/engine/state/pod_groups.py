@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from sharing_affinity.api import Pod
@@ -34,6 +35,9 @@ class PodGroups:
     def __init__(self) -> None:
         self._groups: dict[GroupKey, PodGroup] = {}
         self._members: dict[GroupKey, Members] = {}
+
+    def __iter__(self) -> Iterator[PodGroup]:
+        return iter(self._groups.values())
 
     def apply(self, group: PodGroup, _now: float) -> Changes:
         key = (group.meta.namespace, group.meta.name)

@@ -9,7 +9,7 @@ from harness import objects as o
 from harness.worlds import World
 
 from sharing_affinity.api import parse_claim
-from sharing_affinity.engine.reports.side_effects import reached, side_effects
+from sharing_affinity.deprecated.side_effects import reached, side_effects
 
 EVERYTHING = {"operator": "Exists"}
 

@@ -1,7 +1,7 @@
 """What changes for others when all devices of a driver are fenced: workloads that kube-scheduler serves
 today.
 
-A SharingAffinityDriver shows them before it fences anything. Three kinds of objects rely on kube-scheduler
+The operator uses `engine.adoption.replay` instead. Three kinds of objects rely on kube-scheduler
 to allocate the driver's devices: claims with a choice between them and other devices, classes that stand for
 an extended resource, and claims that tolerate every taint.
 """

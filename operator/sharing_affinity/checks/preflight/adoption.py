@@ -1,0 +1,145 @@
+"""The checks of ``sharing-affinity preflight -f``: what SharingAffinityDrivers would do to a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from sharing_affinity.api import parse_class
+from sharing_affinity.api.claim_templates import parse_templates
+from sharing_affinity.api.keys import some
+from sharing_affinity.checks import driver_manifests
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.command_errors import suggestion
+from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.adoption.effects import Effect, Obstacle
+from sharing_affinity.engine.adoption.replay import Outlook, replay
+from sharing_affinity.manifests import documents, request_keys
+from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.runtime.kube.client import Client
+
+JSON = dict[str, Any]
+
+# Sharing affinity need not be installed yet.
+_KINDS: Final = (
+    kinds.NODES, kinds.CLASSES, kinds.TAINT_RULES, kinds.DRIVERS, replace(kinds.METADATA, optional=True),
+    kinds.SLICES, kinds.CLAIMS, kinds.TEMPLATES, kinds.PODS,
+)  # fmt: skip
+_WITH_THE_OBJECT: Final = {kinds.CLASSES.kind: parse_class, kinds.TEMPLATES.kind: request_keys.parse}
+"""The other kinds that are taken from the files, because remedies change them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """The names of the drivers to adopt, and the objects that would be applied."""
+
+    drivers: tuple[str, ...]
+    objects: tuple[JSON, ...]
+
+
+def read(files: Sequence[str], recursive: bool = False) -> Proposal:
+    """Read the files. Raises `CommandError`."""
+    found = documents.read(files, recursive)
+    drivers = driver_manifests.accepted(found, ", ".join(files))
+    objects, others = [], set()
+    for document in found:
+        kind = document.raw["kind"]
+        if kind in _WITH_THE_OBJECT:
+            documents.check_version(document)
+            documents.located(document, _WITH_THE_OBJECT[kind])
+        if kind in (*_WITH_THE_OBJECT, kinds.DRIVERS.kind):
+            objects.append(document.raw)
+        else:
+            others.add(kind)
+    if others:
+        documents.warn([f"not replayed from the files: {', '.join(sorted(others))}; see simulate --cluster"])
+    return Proposal(tuple(drivers), tuple(objects))
+
+
+async def check(client: Client, proposal: Proposal, options: Options) -> list[Finding]:
+    """All findings, good and bad. Raises `ApiError`, `NoAnswerError`."""
+    live = await snapshot.read(client, _KINDS)
+    if any("schedulingGroup" in raw["spec"] for raw in live if raw["kind"] == "Pod"):
+        live += await snapshot.read(client, [kinds.POD_GROUPS])
+    fences = await _fences(client, options)
+    return [*fences, *findings(live, proposal, options, await client.login.namespace())]
+
+
+async def _fences(client: Client, options: Options) -> list[Finding]:
+    """Find out whether the operator can create DeviceTaintRules that count."""
+    (rules,) = await snapshot.served(client, [kinds.TAINT_RULES])
+    group = await snapshot.get(client, f"/apis/{rules.group_version}") or {}
+    if all(resource["name"] != rules.plural for resource in group.get("resources", ())):
+        remedy = "upgrade to Kubernetes 1.37, or turn on the beta version as docs/drivers.md says"
+        return [Finding("fence", WRONG, "the API server serves no DeviceTaintRules", remedy)]
+    if rules != kinds.TAINT_RULES and not options.rule_fences:
+        remedy = "start the operator with --rule-fences"
+        return [Finding("fence", UNKNOWN, "the API server serves only beta DeviceTaintRules", remedy)]
+    return []
+
+
+def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespace: str) -> Iterator[Finding]:
+    """Replay the objects of a cluster. ``namespace`` is for templates of the proposal that name none."""
+    objects = {_identity(raw): raw for raw in live}
+    for raw in proposal.objects:
+        if raw["kind"] == kinds.TEMPLATES.kind:
+            raw = {**raw, "metadata": {**raw["metadata"], "namespace": _identity(raw)[1] or namespace}}
+        objects[_identity(raw)] = raw
+    engine = Engine(options)
+    for raw in objects.values():
+        if (problem := engine.observe(Applied(raw)).problem) is not None:
+            yield Finding("workloads", UNKNOWN, f"not replayed: {problem}")
+    templates = parse_templates(raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind)
+    outlook = replay(engine.inventory(), templates, proposal.drivers)
+    yield from _pools(outlook, proposal.drivers, {pool.driver for pool in engine.published()[1]})
+    workloads = {f"{key[1]}/{key[2]}": _workload(raw) for key, raw in objects.items() if key[0] == "Pod"}
+    yield from _workloads(outlook.effects, workloads)
+    if not outlook.effects:
+        found = f"no workload would wait; {outlook.tried} pods, claims and templates use these devices"
+        yield Finding("workloads", OK, found)
+
+
+def _identity(raw: JSON) -> tuple[str, str, str]:
+    return raw["kind"], raw["metadata"].get("namespace") or "", raw["metadata"]["name"]
+
+
+def _pools(outlook: Outlook, drivers: Iterable[str], publishing: Collection[str]) -> Iterator[Finding]:
+    for driver in drivers:
+        withheld = [(pool, problem) for owner, pool, problem in outlook.withheld if owner == driver]
+        if driver not in publishing:
+            found = f"driver {driver} publishes no ResourceSlices{suggestion(driver, sorted(publishing))}"
+            yield Finding("pools", WRONG, found, "name the object after the driver, and check that it runs")
+        elif withheld:
+            pools = some([pool for pool, _ in withheld])
+            yield Finding(
+                "pools", WRONG, f"driver {driver}: nobody would allocate from {pools}", withheld[0][1]
+            )
+        else:
+            yield Finding("pools", OK, f"the operator can allocate from all pools of driver {driver}")
+
+
+def _workload(pod: JSON) -> str:
+    """Name what makes a pod, or the pod itself."""
+    metadata = pod["metadata"]
+    owner = next((one for one in metadata.get("ownerReferences") or () if one.get("controller")), None)
+    kind, name = (owner["kind"], owner["name"]) if owner else ("pod", metadata["name"])
+    revision = (metadata.get("labels") or {}).get("pod-template-hash")
+    if kind == "ReplicaSet" and name.endswith(f"-{revision}"):
+        kind, name = "Deployment", name.removesuffix(f"-{revision}")
+    return f"{kind} {metadata['namespace']}/{name}"
+
+
+def _workloads(effects: Iterable[Effect], workloads: dict[str, str]) -> Iterator[Finding]:
+    """One finding for each obstacle of a workload."""
+    grouped: dict[tuple[str, str, Obstacle], list[str]] = {}
+    for effect in effects:
+        itself = f"{effect.kind} {effect.name}"
+        subject = workloads[effect.name] if effect.kind == "pod" else itself
+        pods = grouped.setdefault((subject, effect.source, effect.obstacle), [])
+        if subject != itself:
+            pods.append(effect.name.partition("/")[2])
+    for (subject, source, obstacle), pods in sorted(grouped.items()):
+        details = "; ".join(filter(None, (source, f"pods {some(pods)}" if pods else "")))
+        found = f"{subject} ({details})" if details else subject
+        yield Finding("workloads", WRONG, f"{found}: {obstacle.problem}", obstacle.remedy)

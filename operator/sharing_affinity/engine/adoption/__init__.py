@@ -1,0 +1,1 @@
+"""What a SharingAffinityDriver does to the workloads of a cluster: `preflight -f`, and `OthersAffected`."""

@@ -1,0 +1,77 @@
+"""The effects of a SharingAffinityDriver on workloads, and their remedies.
+
+Like Events, the texts name keys and objects, but never a value of a claim.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import cut
+
+_NAMES: Final = 10
+_LENGTH: Final = 8000
+"""Limits of a summary: names for each problem, and characters."""
+
+
+class Obstacle(NamedTuple):
+    problem: str
+    remedy: str
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Effect:
+    """An obstacle for a pod, claim, template, DeviceClass or device. ``source`` is the claim or template of a
+    pod that has the obstacle."""
+
+    kind: str
+    name: str
+    obstacle: Obstacle
+    source: str = ""
+
+
+OTHER_DEVICES: Final = Obstacle(
+    "kube-scheduler would allocate the devices of other drivers first, also against the order of firstAvailable",
+    "create a SharingAffinityDriver with an empty list for the other driver, or ask for one driver only",
+)
+TOLERANT: Final = Obstacle("new claims that tolerate every taint would be refused", "name the taints")
+MIXED_HOLDERS: Final = Obstacle(
+    "its holders have different or unknown keys, so it would accept no new claim",
+    "correct the other findings, or let these holders end",
+)
+_REMEDIES: Final = {
+    Cause.NO_KEYS: "give the extractor a default, or set the key in a config for the driver",
+    Cause.CONFLICTING_VALUES: "set configPrecedence: Last if the driver takes the last config, or keep one value",
+    Cause.FAILED_EXTRACTOR: 'let the expression return "" if a field is absent: parameters.?FIELD.orValue("")',
+    Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",
+}
+"""Causes that the SharingAffinityDriver itself can remove, or that an adoption has for another reason."""
+
+
+def of_finding(finding: Finding) -> Obstacle:
+    return Obstacle(str(finding), _REMEDIES.get(finding.cause) or finding.advice)
+
+
+def other_scheduler(name: str) -> Obstacle:
+    problem = f"scheduler {name} cannot allocate fenced devices, and the operator does not serve its pods"
+    return Obstacle(problem, f"add {name} to the operator's --scheduler-names")
+
+
+def extended_resource(name: str) -> Obstacle:
+    problem = f"pods that request the extended resource {name} would stay pending"
+    return Obstacle(problem, "give such pods ResourceClaims, and remove extendedResourceName from the class")
+
+
+def summary(effects: Sequence[Effect]) -> str:
+    """Write one sentence for each obstacle."""
+    names: dict[Obstacle, dict[str, None]] = {}
+    for effect in effects:
+        names.setdefault(effect.obstacle, {})[f"{effect.kind} {effect.name}"] = None
+    sentences = []
+    for obstacle, found in names.items():
+        more = f" and {len(found) - _NAMES} more" if len(found) > _NAMES else ""
+        sentences.append(f"{', '.join(list(found)[:_NAMES])}{more}: {obstacle.problem}; {obstacle.remedy}.")
+    return cut(" ".join(sentences), _LENGTH)

@@ -1,0 +1,222 @@
+"""Replays the workloads of a cluster as if SharingAffinityDrivers had fenced their drivers.
+
+Running pods keep their devices, so the question is what happens to their successors. There are two rounds:
+
+1. Each claim is tried alone on empty devices. This finds what can never be allocated.
+2. The present allocations are added. Where holders of a device have different keys, the oldest keeps the
+   device, and the others look for a new one. This finds what ran only because settings were mixed.
+
+Only obstacles that come with the fence are reported. A pod that kube-scheduler cannot place either is not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from typing import Final
+
+from sharing_affinity.api import Claim, Pod, RequestSpec
+from sharing_affinity.api.claims import DeviceRequest
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.pods import PodClaim
+from sharing_affinity.api.taints import FENCE
+from sharing_affinity.engine.adoption import effects
+from sharing_affinity.engine.adoption.effects import Effect, Obstacle
+from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Trial
+from sharing_affinity.engine.reports.inventory import Inventory
+from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
+from sharing_affinity.locks import LockState
+
+_OF_THE_FENCE: Final = (Reason.CLAIM_ERROR, Reason.SLICE_ERROR, Reason.MIXED_CLAIM, Reason.UNSUPPORTED)
+_OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF, Cause.ALL_OF_UNUSABLE)
+"""The reasons of decisions, and the causes of nodes, that do not exist for kube-scheduler."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outlook:
+    """``tried`` is the number of pods, and of claims and templates without a pod, that use the drivers.
+    ``withheld`` has driver, name and problem of the pools that the operator would not use."""
+
+    effects: tuple[Effect, ...] = ()
+    tried: int = 0
+    withheld: tuple[tuple[str, str, str], ...] = ()
+    complete: bool = True
+
+
+def replay(
+    inventory: Inventory,
+    templates: Iterable[Claim],
+    drivers: Collection[str],
+    more: Callable[[], bool] = lambda: True,
+) -> Outlook:
+    """Find the effects of the drivers' SharingAffinityDrivers, which are in ``inventory``.
+
+    ``templates`` are the claims that templates make, named as their templates. When ``more()`` is false, the
+    replay ends with the effects so far.
+    """
+    found: list[Effect] = []
+    try:
+        trial = Trial(inventory, drivers, more)
+        walk = _Replay(trial, inventory, templates, drivers)
+        for effect in walk.effects():
+            found.append(effect)
+    except OutOfTime:
+        return Outlook(tuple(sorted(set(found))), complete=False)
+    withheld = tuple(
+        (status.name, pool, f"{state}: {message}")
+        for status in trial.driver_statuses(0.0)
+        if status.name in drivers
+        for pool, state, message in status.withheld
+    )
+    return Outlook(tuple(sorted(set(found))), walk.tried, withheld)
+
+
+class _Replay:
+    def __init__(
+        self, trial: Trial, inventory: Inventory, templates: Iterable[Claim], drivers: Collection[str]
+    ) -> None:
+        self._trial, self._drivers = trial, drivers
+        self._claims = {claim.key: claim for claim in inventory.claims}
+        self._templates = {template.key: template for template in templates}
+        live = (pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting)
+        self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
+        self._obstacles: dict[Hashable, tuple[Obstacle, ...]] = {}
+        self.tried = 0
+
+    def effects(self) -> Iterator[Effect]:
+        yield from self._extended_resources()
+        stuck = set()
+        for pod in self._pods:
+            for effect in self._of_pod(pod):
+                stuck.add(pod.key)
+                yield effect
+        yield from self._without_pods()
+        yield from self._crowded([pod for pod in self._pods if pod.key not in stuck])
+
+    def _extended_resources(self) -> Iterator[Effect]:
+        state, fenced = self._trial.state, {}
+        for resource, name in state.extended.items():
+            reach = self._trial.reach(RequestSpec(name, (), "ExactCount", 1, False, (), {}))
+            if reach.adopted and not reach.ordinary:
+                fenced[resource] = name
+                if resource == state.classes[name].extended_resource:
+                    yield Effect("DeviceClass", name, effects.extended_resource(resource))
+        for pod in self._pods:
+            for resource in fenced.keys() & pod.requests.keys():
+                # On a node whose device plugin offers the resource, no claim is needed.
+                nodes = [state.nodes.get(pod.node_name)] if pod.node_name else state.nodes.values()
+                if not any(node and node.allocatable.get(resource) for node in nodes):
+                    self.tried += 1
+                    finding = Cause.EXTENDED_RESOURCE(resource=resource, device_class=fenced[resource])
+                    yield Effect("pod", _named(pod), effects.of_finding(finding))
+
+    def _of_pod(self, pod: Pod) -> Iterator[Effect]:
+        entries = [entry for entry in self._entries(pod) if self._uses_drivers(entry[1])]
+        self.tried += bool(entries)
+        if entries and pod.scheduler not in self._trial.options.scheduler_names:
+            yield Effect("pod", _named(pod), effects.other_scheduler(pod.scheduler))
+        for entry, claim in entries:
+            source = f"template {entry.template}" if entry.generated else f"claim {entry.claim}"
+            for obstacle in self._alone(pod, entry, claim):
+                yield Effect("pod", _named(pod), obstacle, source)
+
+    def _entries(self, pod: Pod) -> Iterator[Entry]:
+        """The claims that a successor of the pod would have."""
+        for entry in pod.claims:
+            claim = self._templates.get((pod.meta.namespace, entry.template))
+            claim = claim or self._claims.get((pod.meta.namespace, entry.claim))
+            if claim is not None and not entry.not_needed:
+                yield entry, claim
+
+    def _without_pods(self) -> Iterator[Effect]:
+        entries = [(pod.meta.namespace, entry) for pod in self._pods for entry in pod.claims]
+        for kind, known, used in (
+            ("claim", self._claims, {(namespace, entry.claim) for namespace, entry in entries}),
+            ("template", self._templates, {(namespace, entry.template) for namespace, entry in entries}),
+        ):
+            for key, claim in known.items():
+                if key in used or claim.owner_pod or claim.meta.deleting or not self._uses_drivers(claim):
+                    continue
+                self.tried += 1
+                for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
+                    yield Effect(kind, _named(claim), obstacle)
+
+    def _uses_drivers(self, claim: Claim) -> bool:
+        self._trial.check_time()
+        specs = (spec for request in claim.requests for _, spec in request.alternatives())
+        return any(self._trial.reach(spec).adopted for spec in specs)
+
+    def _alone(self, pod: Pod, entry: PodClaim, claim: Claim) -> tuple[Obstacle, ...]:
+        """The obstacles of a claim on empty devices. Obstacles name their claim, so only claims without any
+        share an answer across names."""
+        group = pod.group and (pod.meta.namespace, pod.group, entry.name)
+        nodes = (repr(pod.node_selector), pod.node_affinity, pod.tolerations, pod.unsupported, group)
+        like = (repr(claim.requests), claim.constraints, claim.configs, claim.unsupported, nodes)
+        found = self._obstacles.get(like, self._obstacles.get((like, claim.meta.name)))
+        if found is None:
+            # Without its other alternatives: they would hide that the claim loses the adopted one.
+            narrow = replace(claim, requests=tuple(map(self._adopted_only, claim.requests)))
+            decision = self._trial.decide_copy(pod, [(entry, narrow)])
+            found = (*self._of_requests(claim), *_of_decision(decision, _OF_POOLS))
+            self._obstacles[(like, claim.meta.name) if found else like] = found
+        return found
+
+    def _adopted_only(self, request: DeviceRequest) -> DeviceRequest:
+        adopted = tuple(sub for sub in request.first_available if self._trial.reach(sub.spec).adopted)
+        return replace(request, first_available=adopted) if adopted else request
+
+    def _of_requests(self, claim: Claim) -> Iterator[Obstacle]:
+        """The obstacles that no decision shows, because kube-scheduler or a policy acts first."""
+        for request in claim.requests:
+            specs = [spec for _, spec in request.alternatives()]
+            reach = list(map(self._trial.reach, specs))
+            for index, spec in enumerate(specs):
+                if not reach[index].adopted or spec.admin:
+                    continue
+                if any(not t.key and t.tolerates(FENCE) for t in spec.tolerations):
+                    yield effects.TOLERANT
+                if any(later.ordinary or not later.managed for later in reach[index:]):
+                    yield effects.OTHER_DEVICES
+
+    def _crowded(self, pods: Iterable[Pod]) -> Iterator[Effect]:
+        trial = self._trial
+        for claim in self._claims.values():
+            if claim.allocation is not None:
+                trial.take("ResourceClaim", claim)
+        trial.finish()
+        displaced: set[tuple[str, str]] = set()
+        for pool in (pool for driver in self._drivers for pool in trial.driver_pools(driver)):
+            for device in pool.listed:
+                occupancy = trial.state.ledger.occupancy((*pool.id, device.name))
+                if occupancy.state is not LockState.UNRECONSTRUCTABLE:
+                    continue
+                if device.device.allow_multiple:
+                    yield Effect("device", f"{pool.name}/{device.name}", effects.MIXED_HOLDERS)
+                holders = [(self._claims[h.namespace, h.claim], h.keys) for h in occupancy.holds]
+                holders.sort(key=lambda holder: (holder[0].meta.created, holder[0].key))
+                kept = next((keys for _, keys in holders if keys is not None), None)
+                displaced |= {claim.key for claim, keys in holders if keys is None or keys != kept}
+        moving = [p for p in pods if any((p.meta.namespace, e.claim) in displaced for e in p.claims)]
+        displaced |= {(p.meta.namespace, e.claim) for p in moving for e in p.claims if e.generated}
+        for key in displaced & trial.state.claims.keys():
+            trial.drop("ResourceClaim", self._claims[key])
+        for pod in moving:
+            decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)
+            for obstacle in _of_decision(decision, (Cause.LOCKED, *Cause)):
+                yield Effect("pod", _named(pod), obstacle)
+
+
+def _of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:
+    """The obstacle of a refusal. Of the reasons of nodes, the first of ``causes`` counts."""
+    if isinstance(decision, Placed):
+        return
+    if decision.reason in _OF_THE_FENCE and decision.finding is not None:
+        yield effects.of_finding(decision.finding)
+    elif isinstance(decision, Unplaced):
+        reasons = {finding.cause: finding for finding in decision.diagnosis.counts()}
+        if first := next((cause for cause in causes if cause in reasons), None):
+            yield effects.of_finding(reasons[first])
+
+
+def _named(view: Pod | Claim) -> str:
+    return "/".join(view.key)

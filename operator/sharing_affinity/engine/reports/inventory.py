@@ -1,0 +1,34 @@
+"""The objects that an engine knows at one moment. Views are immutable, so another thread may read them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from sharing_affinity.api import Claim, Pod, names
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Options
+
+
+@dataclass(frozen=True, slots=True)
+class Inventory:
+    """``setting`` has the views that say where devices are and who allocates them, by kind."""
+
+    options: Options
+    setting: tuple[tuple[str, tuple[object, ...]], ...]
+    claims: tuple[Claim, ...]
+    pods: tuple[Pod, ...]
+
+
+def inventory(state: ClusterState) -> Inventory:
+    cache = state.pool_cache
+    # Slices come last, so that each pool is validated once.
+    setting = (
+        ("Node", tuple(state.nodes.values())),
+        ("PodGroup", tuple(state.groups)),
+        ("DeviceClass", tuple(state.classes.values())),
+        ("DeviceTaintRule", tuple(cache.rules.values())),
+        (names.DRIVER_KIND, tuple(cache.drivers.values())),
+        (names.SLICE_KIND, tuple(cache.metadata.values())),
+        ("ResourceSlice", tuple(cache.slices.values())),
+    )
+    return Inventory(state.options, setting, tuple(state.claims.values()), tuple(state.pods.values()))

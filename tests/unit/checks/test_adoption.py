@@ -1,0 +1,194 @@
+"""`preflight -f`: the workloads that would wait if a SharingAffinityDriver existed."""
+
+from __future__ import annotations
+
+import itertools
+
+import pytest
+from harness import objects as o
+from harness.worlds import World
+
+from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.engine import Options
+from sharing_affinity.engine.adoption.replay import replay
+from sharing_affinity.runtime.reporting.others_affected import condition
+
+GPU = "gpu.example.com"
+SUBNET = {"name": "subnet", "expression": 'parameters.?subnetID.orValue("")'}
+ROOT = {"attributes": {"resource.kubernetes.io/pcieRoot": {"string": "pci0"}}}
+CLUSTER = [
+    o.node(),
+    o.device_class(),
+    o.device_slice([o.device(name, fence=False, **ROOT) for name in ("eth1", "eth2")]),
+    o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]),
+    o.device_slice([{"name": "gpu0", **ROOT}], pool="gpus", driver=GPU, nodeName="node-a"),
+]
+NIC = o.affinity_driver([SUBNET])
+WITH_GPU = (NIC, o.affinity_driver([], GPU))
+WITH_DEFAULT = (o.affinity_driver([{**SUBNET, "default": "A"}]),)
+
+
+def wrong(*live, files=(NIC,), **options):
+    """What the command prints, for each finding that is not good."""
+    drivers = tuple(raw["metadata"]["name"] for raw in files if raw["kind"] == "SharingAffinityDriver")
+    found = findings([*CLUSTER, *live], Proposal(drivers, files), Options(**options), "default")
+    return [f"{f.found} => {f.remedy}" for f in found if f.verdict != "ok"]
+
+
+def template(name, *args, **claim):
+    made = o.claim(name, *args, **claim)
+    return {**made, "kind": "ResourceClaimTemplate", "spec": {"spec": made["spec"]}}
+
+
+def either(*classes):
+    return {"name": "nic", "firstAvailable": [{"name": c, "deviceClassName": c} for c in classes]}
+
+
+def running(name, subnet, device="eth1", second=0, **spec):
+    created = f"2026-01-01T00:00:{second:02}Z"
+    claim = o.allocated(o.claim(name, subnet, created=created), device)
+    return [claim, o.pod(name, created=created, nodeName="node-a", status={"phase": "Running"}, **spec)]
+
+
+ALIGNED = {
+    "requests": [o.request(), o.request("gpu", "gpu")],
+    "constraints": [{"matchAttribute": "resource.kubernetes.io/pcieRoot"}],
+}
+TWO_CONFIGS = {"configs": [o.config(o.nic("A")), o.config(o.nic("B"))]}
+
+
+@pytest.mark.parametrize(
+    ("claim", "remedy", "cured_by"),
+    [
+        ({"subnet": None}, "give the extractor a default", WITH_DEFAULT),
+        (TWO_CONFIGS, "set configPrecedence: Last", (o.affinity_driver([SUBNET], configPrecedence="Last"),)),
+        (ALIGNED, f"create a SharingAffinityDriver named {GPU} with an empty list", WITH_GPU),
+        ({"requests": ALIGNED["requests"]}, "split it into two claims", WITH_GPU),
+        ({"requests": [either(o.CLASS, "gpu")]}, "with an empty list for the other driver", WITH_GPU),
+        (
+            {"requests": [either("gpu", o.CLASS)], "subnet": None},
+            "give the extractor a default",
+            WITH_DEFAULT,
+        ),
+    ],
+    ids=["no config", "two configs", "aligned", "two drivers", "first choice", "lost second choice"],
+)
+@pytest.mark.parametrize("subject", ["pod", "claim", "template"])
+def test_a_workload_is_listed_until_its_remedy_is_applied(subject, claim, remedy, cured_by):
+    claim = {"subnet": "A", **claim}
+    objects = {
+        "pod": [o.claim("web", **claim), o.pod("web")],
+        "claim": [o.claim("web", **claim)],
+        "template": [template("web", **claim)],
+    }[subject]
+    (found,) = wrong(*objects)
+    assert found.startswith(f"{subject} default/web")
+    assert remedy in found.partition("=>")[2]
+    assert wrong(*objects, files=cured_by) == []
+
+
+@pytest.mark.parametrize(
+    "objects",
+    [
+        [*running("a", "A"), *running("b", "A"), *running("c", "B", "eth2")],
+        [o.claim("gpu", requests=[o.request("gpu", "gpu")]), o.pod("gpu", schedulerName="volcano")],
+        [o.claim("admin", requests=[o.request(adminAccess=True, tolerations=[{"operator": "Exists"}])])],
+        [o.claim("second-choice", "A", requests=[either("gpu", o.CLASS)])],
+        [o.claim("huge", "A", requests=[o.request(slots="99")]), o.pod("huge")],
+        [o.claim("nowhere", "A"), o.pod("nowhere", nodeSelector={"no": "node"})],
+        [o.claim("done", "A"), o.pod("done", schedulerName="volcano", status={"phase": "Succeeded"})],
+    ],
+    ids=["equal keys", "other driver", "admin", "second choice", "too large", "no node", "finished"],
+)
+def test_what_the_adoption_does_not_change_is_not_listed(objects):
+    assert wrong(*objects) == []
+
+
+def test_pods_of_another_scheduler():
+    pod = running("batch", "A", schedulerName="volcano")
+    (found,) = wrong(*pod)
+    assert found.startswith("pod default/batch: scheduler volcano")
+    assert found.endswith("add volcano to the operator's --scheduler-names")
+    assert wrong(*pod, scheduler_names=frozenset({"volcano"})) == []
+
+
+def test_extended_resources_unless_a_device_plugin_serves_them():
+    container = {"name": "main", "resources": {"limits": {"example.com/nic": "1"}}}
+    objects = [
+        o.device_class(extendedResourceName="example.com/nic"),
+        o.node("plugin", allocatable={"example.com/nic": "4"}),
+        o.pod("by-dra", nodeName="node-a", containers=[container], resourceClaims=[]),
+        o.pod("by-plugin", nodeName="plugin", containers=[container], resourceClaims=[]),
+    ]
+    of_class, of_pod = wrong(*objects)
+    assert of_class.startswith(f"DeviceClass {o.CLASS}")
+    assert of_pod.startswith("pod default/by-dra: the pod requests extended resource example.com/nic")
+    assert wrong(*objects, files=(NIC, o.device_class())) == []
+
+
+def test_a_claim_that_tolerates_everything():
+    (found,) = wrong(template("t", "A", requests=[o.request(tolerations=[{"operator": "Exists"}])]))
+    assert (
+        found
+        == "template default/t: new claims that tolerate every taint would be refused => name the taints"
+    )
+
+
+def test_an_expression_that_fails_on_a_claim():
+    strict = o.affinity_driver([{"name": "subnet", "expression": "parameters.subnetID"}])
+    (found,) = wrong(o.claim("c", configs=[o.config(o.nic())]), files=(strict,))
+    assert "parameters.?FIELD.orValue" in found
+
+
+def test_of_three_settings_on_two_devices_the_youngest_would_wait():
+    pods = [*running("c", "C", second=3), *running("a", "A", second=1), *running("b", "B", second=2)]
+    device, pod = wrong(*pods)
+    assert device.startswith("device node-a/eth1: its holders have different or unknown keys")
+    assert pod.startswith("pod default/c: device is locked to other values")
+
+
+def test_replicas_are_named_by_their_deployment_and_judged_by_todays_template():
+    objects = [template("nic")]
+    for name in ("web-5d-a", "web-5d-b"):
+        claim, pod = running(name, None, resourceClaims=[{"name": "nic", "resourceClaimTemplateName": "nic"}])
+        pod["status"]["resourceClaimStatuses"] = [{"name": "nic", "resourceClaimName": name}]
+        pod["metadata"]["labels"] = {"pod-template-hash": "5d"}
+        pod["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "name": "web-5d", "controller": True}]
+        objects += [claim, pod]
+    workload, device = wrong(*objects)
+    assert workload.startswith("Deployment default/web (template nic; pods web-5d-a, web-5d-b): claim has no")
+    assert wrong(*objects, files=(NIC, template("nic", "A"))) == [device]
+    assert wrong(*objects, files=WITH_DEFAULT) == []
+
+
+def test_a_pool_that_nobody_would_allocate_from():
+    newer = o.device_slice([o.device(fence=False, ofTomorrow=1)])
+    pools, pod = wrong(newer, *running("a", "A"))
+    assert "nobody would allocate from node-a" in pools
+    assert "ofTomorrow" in pools
+    assert pod.startswith("pod default/a")
+
+
+def test_a_misspelt_driver():
+    (found,) = wrong(files=(o.affinity_driver([SUBNET], "net.exampel.com"),))
+    assert f'publishes no ResourceSlices; did you mean "{o.DRIVER}"?' in found
+
+
+def test_the_condition_names_workloads_but_no_values_and_the_engine_stays_as_it_was():
+    claim = o.claim("web", configs=[o.config(o.nic("secret-1")), o.config(o.nic("secret-2"))])
+    w = World(*CLUSTER, NIC, claim, o.pod("web"), *running("a", "A"))
+    before = w.engine.fingerprint()
+    found = condition(replay(w.engine.inventory(), [], {o.DRIVER}))
+    assert (found["status"], found["message"].partition(":")[0]) == ("True", "pod default/web")
+    assert "secret" not in found["message"]
+    assert w.engine.fingerprint() == before
+
+
+def test_a_replay_that_runs_out_of_time_never_says_that_nothing_is_affected():
+    inventory = World(*CLUSTER, NIC, *running("a", "A")).engine.inventory()
+    statuses = []
+    while "False" not in statuses:
+        steps = itertools.chain([True] * len(statuses), itertools.repeat(False))
+        statuses.append(condition(replay(inventory, [], {o.DRIVER}, steps.__next__))["status"])
+    assert set(statuses[:-1]) == {"Unknown"}
+    assert len(statuses) > 10
