@@ -43,6 +43,7 @@ nav:
       - Install: install.md
       - Platforms: platforms.md
       - Upgrade and roll back: upgrade.md
+      - Kubernetes versions: kubernetes-versions.md
       - Back up and restore: backup.md
       - Uninstall: uninstall.md
       - Move to the native feature: native.md

@@ -159,6 +159,9 @@ def test_same_allocations_as_upstream(go: Any) -> None:
             for theirs in answer["nodes"]:
                 assert "panic" not in theirs, (seed, theirs)
                 mine = found[theirs["node"]]
+                if isinstance(mine, str) and "given up" in mine:
+                    mix["given up"] += 1  # our limit of steps; kube-scheduler has a limit of time
+                    continue
                 expected = [normal(a) for a in theirs["results"]] if theirs["results"] else None
                 got = None if isinstance(mine, str) else [normal(a) for a in mine]
                 assert got == expected, f"seed {seed}, node {theirs['node']}: {mine} / {theirs}"
@@ -180,6 +183,7 @@ def report(mix: Counter[str]) -> None:
 def check(mix: Counter[str]) -> None:
     assert mix["allocated"] >= 0.4 * SCENARIOS
     assert mix["not allocated"] >= 0.2 * SCENARIOS
+    assert mix["given up"] <= 0.001 * SCENARIOS
     assert mix["backtracked"] >= 0.15 * SCENARIOS
     for feature in FEATURES:
         assert mix[feature] >= 0.05 * SCENARIOS, feature

@@ -33,6 +33,9 @@ HARMLESS = {
         f"{RESULT}.bindingFailureConditions": "kube-scheduler deallocates the claim",
         f"{RESULT}.skipNodeOperations": "for the kubelet",
     },
+    "DeviceClass": {
+        "spec.extendedResourceRequest": "only for the claims that kube-scheduler makes for extended resources",
+    },
     "DeviceTaintRule": {
         "status": "the progress of evictions",
         "spec.deviceSelector.all": "selects every device, as an empty selector does",

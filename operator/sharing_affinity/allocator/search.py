@@ -279,10 +279,14 @@ class Search:
 
     def _is_repelled(self, leaf: Leaf, candidate: Candidate) -> bool:
         """Whether the request does not tolerate a taint. The operator's own taint does not count."""
-        return any(
-            taint.blocks and not taint.is_fence and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
-            for taint in candidate.entry.taints
-        )
+        for taint in candidate.entry.taints:
+            if (
+                not taint.is_fence
+                and taint.blocks
+                and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
+            ):
+                return True
+        return False
 
     def _satisfy_constraints(self, leaf: Leaf, candidate: Candidate) -> bool:
         claim = self._problem.claims[leaf.claim]

@@ -398,8 +398,11 @@ def _is_in_stock(alternatives: Alternatives) -> bool:
 
 def _newer_class(alternatives: Alternatives) -> DeviceClass | None:
     """A DeviceClass with fields that this version does not support."""
-    classes = (alternative.device_class for ways in alternatives for alternative in ways)
-    return next((found for found in classes if found is not None and found.unsupported), None)
+    for ways in alternatives:
+        for alternative in ways:
+            if alternative.device_class is not None and alternative.device_class.unsupported:
+                return alternative.device_class
+    return None
 
 
 def _unknown_class(alternatives: Alternatives) -> str:
