@@ -34,7 +34,7 @@ HARMLESS = {
         f"{RESULT}.skipNodeOperations": "for the kubelet",
     },
     "DeviceClass": {
-        "spec.extendedResourceRequest": "only for the claims that kube-scheduler makes for extended resources",
+        "spec.extendedResourceRequest": "only for the claims of extended resources",
     },
     "DeviceTaintRule": {
         "status": "the progress of evictions",

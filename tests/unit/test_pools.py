@@ -343,10 +343,10 @@ def test_a_recreated_rule_counts_as_a_recent_taint(
         again["spec"]["taint"]["timeAdded"] = "2026-01-01T01:00:00Z"
     else:
         away = copy.deepcopy(there)
-        away["metadata"]["resourceVersion"] = "100001"
+        away["metadata"]["resourceVersion"] = str(next(o._versions))
         away["spec"]["deviceSelector"] = {"driver": "other.example.com"}
         w.engine.observe(Applied(away), w.now)
-    again["metadata"]["resourceVersion"] = "100002"
+    again["metadata"]["resourceVersion"] = str(next(o._versions))
     w.engine.observe(Applied(again), w.now)
     w.extract()
     assert w.refuse("pod", "A").retry_at == w.now + 10.0

@@ -104,12 +104,14 @@ def accept_arguments(
     method = "__new__" if issubclass(owner, tuple) else "__init__"
     current, names = getattr(owner, method), released.replace("=", "").split(", ")
     required = {name for name in released.split(", ") if not name.endswith("=")}
+    # dataclasses.replace passes the fields that were added since, too.
+    known = {*names, *(getattr(owner, "__dataclass_fields__", ()))}
 
     @functools.wraps(current)
     def construct(self: Any, /, *args: Any, **kwargs: Any) -> Any:
         if is_old(args, kwargs):
             given = dict(zip(names, args, strict=False), **kwargs)
-            if len(given) == len(args) + len(kwargs) and required <= given.keys() <= set(names):
+            if len(given) == len(args) + len(kwargs) and required <= given.keys() <= known:
                 warn(f"{owner.__name__}({released})", successor)
                 return current(self, **convert(given))
         return current(self, *args, **kwargs)
