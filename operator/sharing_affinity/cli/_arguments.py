@@ -47,7 +47,8 @@ def files_first(argv: Sequence[str]) -> list[str]:
     return ["-f", *argv] if argv and (argv[0] == "-" or not argv[0].startswith("-")) else list(argv)
 
 
-def add_kubernetes_version(parser: argparse.ArgumentParser, default: str) -> None:
+def add_kubernetes_version(parser: argparse.ArgumentParser, *, with_cluster: bool = True) -> None:
+    default = "the cluster's; for files " if with_cluster else ""
     parser.add_argument(
         "--kubernetes-version",
         type=_kubernetes_version,

@@ -77,14 +77,17 @@ def run(args: argparse.Namespace) -> int:
     from kubernetes_cel import from_json
     from sharing_affinity import extraction
     from sharing_affinity.manifests.documents import read_parameters
+    from sharing_affinity.manifests.kinds import of_interest
 
     environment = extraction.environment()
     if args.stdin:
         return _lines(environment, sys.stdin.buffer, sys.stdout)
     slices = [] if args.filename is None else _slices(args.filename, args.recursive)
+    if args.output == "text":
+        _warn_of_cost([args.expression] if args.filename is None else _expressions(slices))
     documents, value = ([], None) if args.object is None else read_parameters(args.object, args.recursive)
     if documents:
-        return _claims(documents, slices, args)
+        return _claims(of_interest(documents), slices, args)
     value = from_json(value)
     if args.expression is not None:
         answers = [evaluate(environment, {"expression": args.expression}, value)]
@@ -102,6 +105,21 @@ def run(args: argparse.Namespace) -> int:
     for answer in answers:
         print(_json(answer) if args.output == "json" else _text(answer))
     return FINDINGS if any("error" in answer for answer in answers) else GOOD
+
+
+def _expressions(slices: Iterable[MetadataSlice]) -> list[str]:
+    return list(dict.fromkeys(extractor.expression for found in slices for extractor in found.extractors))
+
+
+def _warn_of_cost(expressions: Iterable[str]) -> None:
+    from sharing_affinity.api import names
+    from sharing_affinity.api.cost_advice import cost_advice
+    from sharing_affinity.extraction import CelEvaluator
+    from sharing_affinity.manifests.documents import warn
+
+    for expression in expressions:
+        if (CelEvaluator().estimate(expression) or 0) > names.POOL_COST_BUDGET:
+            warn([f"admission refuses an expression for its estimated cost; {cost_advice(expression)}"])
 
 
 def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args: argparse.Namespace) -> int:
@@ -157,9 +175,11 @@ def evaluate(
 
 def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
     from sharing_affinity.manifests.documents import located, read
+    from sharing_affinity.manifests.kinds import of_interest
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, parse_extractors
 
-    documents = [document for document in read([file], recursive) if document.raw["kind"] in EXTRACTOR_KINDS]
+    found = of_interest(read([file], recursive), any_version=EXTRACTOR_KINDS)
+    documents = [document for document in found if document.raw["kind"] in EXTRACTOR_KINDS]
     if not documents:
         raise CommandError(f"{file}: no {' or '.join(EXTRACTOR_KINDS)} in it")
     return [located(document, parse_extractors) for document in documents]

@@ -94,14 +94,13 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _access, simulate
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.cli._printing.explanations import event_reason, show, show_ranking
-    from sharing_affinity.inspection import offline
     from sharing_affinity.inspection.explanation import OUTAGE, explanation, finding_fields
 
     namespace, _, name = _target(args.target).rpartition("/")
     namespace = namespace or args.namespace or ""
     unseen: list[dict[str, Any]] = []
     if args.filename:
-        simulation = offline.load(args.filename, simulate.options_of(args), recursive=args.recursive)
+        simulation = simulate.load_files(args, simulate.options_of(args))
         namespace = namespace or "default"
     else:
         from sharing_affinity.cli import _live

@@ -36,6 +36,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     _arguments.add_files(parser, "slices to check")
     _arguments.add_rule_fences(parser)
+    _arguments.add_kubernetes_version(parser, with_cluster=False)
     parser.add_argument(
         "--target",
         choices=("operator", "native"),
@@ -65,13 +66,16 @@ def run(args: argparse.Namespace) -> int:
 
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
+    from sharing_affinity.manifests import kinds
     from sharing_affinity.manifests.documents import read
+    from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
-    documents = read(args.filename, args.recursive)
+    # A wrong apiVersion of our own kinds is a finding.
+    documents = kinds.of_interest(read(args.filename, args.recursive), any_version=EXTRACTOR_KINDS)
     count = sum(document.raw["kind"] in KINDS for document in documents)
     if not count:
         raise CommandError("nothing to check: the files have no slices and no SharingAffinityDriver")
-    findings = lint(documents, rule_fences=args.rule_fences)
+    findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version)
     if args.target == "native":
         findings += native_findings(documents)
     if args.output == "json":

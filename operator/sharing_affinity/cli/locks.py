@@ -51,18 +51,17 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _arguments.add_output(parser, wide="adds the driver and all claims")
     _arguments.add_files(parser, "read these files instead of a cluster", required=False)
     _arguments.add_rule_fences(parser)
+    _arguments.add_kubernetes_version(parser)
     _arguments.add_cluster(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 shown, 2 invalid files or unknown pool, 3 no access to the cluster."""
     if args.filename:
+        from sharing_affinity.cli import simulate
         from sharing_affinity.engine import Options
-        from sharing_affinity.inspection import offline
 
-        simulation = offline.load(
-            args.filename, Options(rule_fences=args.rule_fences), recursive=args.recursive
-        )
+        simulation = simulate.load_files(args, Options(rule_fences=args.rule_fences))
         simulation.engine.settle()
         show(simulation.engine.lock_table(), [], args)
         return GOOD
@@ -82,7 +81,9 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     from sharing_affinity.runtime.kube import kinds, snapshot
 
     options = await leadership.options(client)
-    engine = Engine(replace(options, rule_fences=args.rule_fences or options.rule_fences))
+    version = args.kubernetes_version or options.kubernetes_version
+    fences = args.rule_fences or options.rule_fences
+    engine = Engine(replace(options, rule_fences=fences, kubernetes_version=version))
     namespace = args.namespace or await client.login.namespace()
     sight = await snapshot.look(client, snapshot.LOCK_KINDS, namespace)
     _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLAIMS))

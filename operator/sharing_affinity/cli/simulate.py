@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Sequence
 from typing import Any
 
 from sharing_affinity.command_errors import GOOD
@@ -11,10 +12,11 @@ from sharing_affinity.command_errors import GOOD
 _EPILOG = """\
 examples:
   sharing-affinity simulate -f examples/nic-subnet.yaml
-  kubectl get nodes,pods,resourceclaims,resourceslices,deviceclasses,sas \\
-    -A -o yaml | sharing-affinity simulate -f - new-pods.yaml
+  sharing-affinity simulate -R -f manifests/
+  sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
 
-Exit code: 0 whether or not all pods were placed, 2 for bad input.
+Exit code: 0 whether or not all pods were placed, 2 for bad input, 3 without
+access to the cluster.
 """
 
 
@@ -23,13 +25,34 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "simulate",
-        help="place the pending pods of files, without a cluster",
-        description="Place the pending pods of files as the operator would. No cluster is needed.",
+        help="place the pods of files, and change nothing",
+        description="Place the pending pods of files, and the pods of their workloads, as the operator "
+        "would. No cluster is needed. With --cluster, the flags for decisions default to the settings of its "
+        "operator.",
         epilog=_EPILOG,
     )
     _arguments.add_files(parser, "objects to read")
+    parser.add_argument(
+        "--cluster",
+        action="store_true",
+        help="read the cluster, and take the files as applied to it; nothing is written",
+    )
+    parser.add_argument(
+        "-n",
+        "--namespace",
+        help="namespace of objects that name none (default: default; with --cluster that of the context)",
+    )
     _arguments.add_output(parser, wide="shows why each node won")
     add_engine(parser)
+    parser.set_defaults(scheduler_names=None, extractor_errors=None)
+    _arguments.add_lease(parser)
+    _arguments.add_cluster(parser)
+
+
+def arrange(argv: Sequence[str]) -> list[str]:
+    from sharing_affinity.cli import _arguments
+
+    return _arguments.files_first(argv)
 
 
 def add_engine(parser: argparse.ArgumentParser) -> None:
@@ -41,6 +64,7 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
     _arguments.add_schedulers(parser)
     _arguments.add_extractor_errors(parser)
     _arguments.add_rule_fences(parser)
+    _arguments.add_kubernetes_version(parser)
 
 
 def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
@@ -62,21 +86,45 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
         given["withhold_failing"] = args.extractor_errors == "withhold"
     if args.rule_fences:
         given["rule_fences"] = True
+    if version := vars(args).get("kubernetes_version"):
+        given["kubernetes_version"] = version
     given |= scoring_options(args)
     given["ranked"] = vars(args).get("output") == "wide"
     return replace(learnt or Options(fence_settle=0.0), **given)
 
 
+def load_files(args: argparse.Namespace, options: Any) -> Any:
+    """The simulation of the files that the flags name."""
+    from sharing_affinity.inspection import offline
+
+    given = {
+        "recursive": args.recursive,
+        "namespace": args.namespace or "",
+        "version": args.kubernetes_version,
+    }
+    return offline.load(args.filename, options, **given)
+
+
 def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli._printing import formats, rankings
     from sharing_affinity.engine import Placed
-    from sharing_affinity.inspection import offline
+    from sharing_affinity.inspection import controller_manager, offline
+    from sharing_affinity.manifests.documents import warn
 
-    simulation = offline.run(offline.load(args.filename, options_of(args), recursive=args.recursive))
+    if args.cluster:
+        from sharing_affinity.cli import _what_if
+
+        simulation = _what_if.load(args)
+    else:
+        simulation = load_files(args, options_of(args))
+    offline.run(simulation)
+    warn(controller_manager.stalled(simulation))
     content = simulation.as_json()
     if args.output in ("json", "yaml"):
         sys.stdout.write(formats.as_text(content, args.output))
         return GOOD
+    if args.cluster:
+        content = _what_if.of_pending_pods(simulation, content)
     formats.table(
         "Pods",
         ("POD", "NODE", "REASON", "MESSAGE"),

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject
-from sharing_affinity.manifests import parsing, sources
+from sharing_affinity.manifests import naming, parsing, sources
 from sharing_affinity.manifests.errors import InputError as InputError
 from sharing_affinity.manifests.lines import Lines
 from sharing_affinity.manifests.yaml_values import Parsed, Repeated, TextError
@@ -24,6 +25,11 @@ NAMESPACED: Final = frozenset(
         "PodDisruptionBudget",
         "PodGroup",
         "CSIStorageCapacity",
+        "Deployment",
+        "ReplicaSet",
+        "StatefulSet",
+        "DaemonSet",
+        "Job",
     }
 )
 _RESOURCE_VERSIONS: Final = ("resource.k8s.io/v1", "resource.k8s.io/v1beta2")
@@ -50,6 +56,15 @@ class Document:
             return "cluster"
         lines, parsed = self.origin
         return lines.of(parsed, ".".join(filter(None, (self.path, path.lstrip("$.")))))
+
+    def describe(self, path: str, problem: str) -> str:
+        """A message with file, line, object and field."""
+        metadata = self.raw.get("metadata")
+        parts = [metadata.get("namespace"), metadata.get("name")] if isinstance(metadata, dict) else []
+        name = "/".join(part for part in parts if part and isinstance(part, str))
+        return ": ".join(
+            filter(None, (self.locate(path), f"{self.raw['kind']} {name}".strip(), path, problem))
+        )
 
 
 def read(files: Iterable[str], recursive: bool = False) -> list[Document]:
@@ -119,6 +134,23 @@ def _unwrapped(values: Iterable[Document]) -> list[Document]:
             problems.setdefault(value.file, str(error))
     if problems:
         raise InputError(problems.values())
+    return _named(documents)
+
+
+def _named(documents: list[Document]) -> list[Document]:
+    """Give names to the objects that have only a ``generateName``."""
+    taken: set[str] = set()
+    counts: Counter[str] = Counter()
+    for index, document in enumerate(documents):
+        metadata = document.raw.get("metadata")
+        prefix = (
+            metadata.get("generateName") if isinstance(metadata, dict) and not metadata.get("name") else ""
+        )
+        if prefix and isinstance(prefix, str):
+            counts[prefix] += 1
+            taken.add(name := naming.generated(prefix, f"{prefix}/{counts[prefix]}", taken.__contains__))
+            named = {**document.raw["metadata"], "name": name}
+            documents[index] = replace(document, raw={**document.raw, "metadata": named})
     return documents
 
 
@@ -143,16 +175,22 @@ def _objects(document: Document) -> Iterator[Document]:
         yield from _objects(replace(document, raw=item, path=f"{document.path}.items[{index}]".lstrip(".")))
 
 
+def version_problem(document: Document) -> str:
+    """Name a version of resource.k8s.io that has other fields than v1. Empty if there is no problem."""
+    version = str(document.raw.get("apiVersion"))
+    if not version.startswith("resource.k8s.io/") or version in _RESOURCE_VERSIONS:
+        return ""
+    return (
+        ""
+        if document.raw["kind"] == "DeviceTaintRule"
+        else f"{version} is not supported; use resource.k8s.io/v1"
+    )
+
+
 def check_version(document: Document) -> None:
-    """Refuse versions of resource.k8s.io with other fields."""
-    version = document.raw.get("apiVersion", "")
-    kind = document.raw.get("kind")
-    if kind == "DeviceTaintRule" or not isinstance(version, str):
-        return
-    if version.startswith("resource.k8s.io/") and version not in _RESOURCE_VERSIONS:
-        raise InputError(
-            [f"{document.locate('apiVersion')}: {version} is not supported; use resource.k8s.io/v1"]
-        )
+    """Raise :class:`InputError` for a `version_problem`."""
+    if problem := version_problem(document):
+        raise InputError([f"{document.locate('apiVersion')}: {problem}"])
 
 
 def located(document: Document, build: Callable[[Any], Any]) -> Any:

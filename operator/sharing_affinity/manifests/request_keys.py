@@ -6,17 +6,17 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api import (
-    Claim,
     Extractor,
     MetadataSlice,
     names,
     parse_affinity_driver,
-    parse_claim,
     parse_class,
     parse_metadata_slice,
 )
 from sharing_affinity.extraction import CelEvaluator, RequestKeys, extract, in_scope_configs
-from sharing_affinity.manifests.documents import Document, located
+from sharing_affinity.manifests.claim_templates import checked
+from sharing_affinity.manifests.claim_templates import parse as parse
+from sharing_affinity.manifests.documents import Document, check_version, located
 
 CLAIM_KINDS: Final = ("ResourceClaim", "ResourceClaimTemplate")
 EXTRACTOR_KINDS: Final = (names.SLICE_KIND, names.DRIVER_KIND)
@@ -28,9 +28,8 @@ def requests(
     """Every request with the extractors of each driver. ``expression`` replaces them by one extractor."""
     evaluator = CelEvaluator()
     every = list(documents)
-    classes = {
-        d.raw["metadata"]["name"]: located(d, parse_class) for d in every if d.raw["kind"] == "DeviceClass"
-    }
+    views = (located(d, parse_class) for d in every if d.raw["kind"] == "DeviceClass")
+    classes = {view.meta.name: view for view in views}
     pools: dict[tuple[str, str], set[Extractor]] = {}
     for metadata in slices:
         pools.setdefault((metadata.driver, metadata.pool), set()).update(metadata.extractors)
@@ -38,7 +37,8 @@ def requests(
     for document in every:
         if document.raw["kind"] not in CLAIM_KINDS:
             continue
-        claim = located(document, parse)
+        check_version(document)
+        claim = located(document, checked)
         one = (Extractor("expression", expression or ""),)
         sets = published or {(config.driver, one) for config in claim.configs}
         for name, spec in (way for request in claim.requests for way in request.alternatives()):
@@ -59,13 +59,3 @@ def parse_extractors(raw: Mapping[str, Any]) -> MetadataSlice:
         return parse_metadata_slice(raw)
     found = parse_affinity_driver(raw)
     return MetadataSlice(found.meta, found.meta.name, "", 0, 0, found.extractors, found.unsupported)
-
-
-def parse(raw: Mapping[str, Any]) -> Claim:
-    """A claim, or the claim that a template describes."""
-    template = raw["kind"] == "ResourceClaimTemplate"
-    spec = (raw.get("spec") or {}).get("spec") if template else raw.get("spec")
-    metadata = {"namespace": "default", "uid": "-", **(raw.get("metadata") or {})}
-    return parse_claim(
-        {"apiVersion": raw.get("apiVersion"), "kind": "ResourceClaim", "metadata": metadata, "spec": spec}
-    )

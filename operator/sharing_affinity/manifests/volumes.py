@@ -12,15 +12,15 @@ from sharing_affinity.manifests.documents import JSON, Document, located
 _CLAIM = "PersistentVolumeClaim"
 
 
-def implied(documents: Collection[Document]) -> Iterator[JSON]:
+def implied(documents: Collection[Document], is_cluster: bool = False) -> Iterator[JSON]:
     """Yield the objects to observe after the documents, which have namespaces and UIDs. Raises `InputError`.
 
     Files without a StorageClass do not describe the storage of a cluster, so what they leave out is unknown.
     """
     kinds = {document.raw["kind"] for document in documents}
-    if "StorageClass" not in kinds:
+    if "StorageClass" not in kinds and not is_cluster:
         yield from (unseen.marker(kind) for kind in ("StorageClass", "PersistentVolume") if kind not in kinds)
-    if "CSINode" not in kinds:
+    if "CSINode" not in kinds and not is_cluster:
         yield unseen.marker("CSINode")
     claims: list[JSON] = []
     defaults: list[tuple[str, str]] = []

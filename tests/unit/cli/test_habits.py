@@ -184,7 +184,7 @@ def test_a_duplicate_object_is_reported(cli: Cli) -> None:
     two = cli.file(o.node(labels={"zone": "b"}), name="two.yaml")
     code, _, err = cli.run("simulate", "-f", one, two)
     assert code == 0
-    assert err == f"warning: {two}:1: Node node-a replaces that of {one}:1\n"
+    assert err == f"warning: {two}:1: Node node-a: replaces that of {one}:1\n"
 
 
 @pytest.mark.parametrize(

@@ -178,7 +178,7 @@ def test_mistakes_are_reported_with_their_line(cli: Cli, text: str, expected: st
     "other",
     [
         {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": []},
-        {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"generateName": "j-"}},
+        {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"generateName": "r-"}},
         {"apiVersion": "resource.k8s.io/v1alpha3", "kind": "ResourcePoolStatusRequest", "metadata": {}},
         {"apiVersion": "v1", "kind": "PodList", "items": None},
     ],
@@ -358,7 +358,9 @@ def test_simulate_fences_what_a_sharing_affinity_driver_names(cli: Cli) -> None:
     assert devices_of(content) == {"a": ["eth1"], "b": ["eth2"], "a2": ["eth1"]}
     assert locks_of(content) == {"eth1": {"subnet": "A"}, "eth2": {"subnet": "B"}}
     broken = o.affinity_driver([{"name": "subnet", "expression": "object."}])
-    assert simulate(cli, cli.file(*objects, broken))["devices"] == []
+    code, out, err = cli.run("simulate", "-o", "json", "-f", cli.file(broken, *objects))
+    assert (code, json.loads(out)["devices"]) == (0, [])
+    assert f":9: SharingAffinityDriver {o.DRIVER}: spec.sharingAffinity: not accepted: " in err
 
 
 def test_lint_checks_a_sharing_affinity_driver(cli: Cli) -> None:

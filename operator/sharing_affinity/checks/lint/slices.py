@@ -11,9 +11,11 @@ from sharing_affinity import extraction, pools
 from sharing_affinity.api import (
     AffinityDriver,
     BadObject,
+    KubernetesVersion,
     MetadataSlice,
     ResourceSlice,
     TaintRule,
+    fence_of,
     names,
     parse_affinity_driver,
     parse_metadata_slice,
@@ -21,8 +23,10 @@ from sharing_affinity.api import (
     parse_taint_rule,
 )
 from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
 from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
-from sharing_affinity.manifests.documents import Document
+from sharing_affinity.manifests.documents import Document, version_problem
+from sharing_affinity.manifests.kinds import kubernetes_version
 
 KINDS = (names.SLICE_KIND, names.DRIVER_KIND, "ResourceSlice")
 """At least one object has to be of these kinds."""
@@ -44,8 +48,11 @@ class LintFinding:
         return f"{self.where}: {self.kind} {self.name}{path}: {self.message} [{self.rule}]"
 
 
-def lint(documents: Sequence[Document], *, rule_fences: bool = False) -> list[LintFinding]:
+def lint(
+    documents: Sequence[Document], *, rule_fences: bool = False, version: KubernetesVersion | None = None
+) -> list[LintFinding]:
     """Find all problems of the slices among the documents. Other kinds are ignored."""
+    version = version or kubernetes_version(documents, DEFAULT_VERSION)
     findings: list[LintFinding] = []
     environment, checker = extraction.environment(), SchemaChecker()
     schemas = {
@@ -73,12 +80,17 @@ def lint(documents: Sequence[Document], *, rule_fences: bool = False) -> list[Li
                 if not found:
                     findings.append(finding(document, problem.path, "schema", problem.problem))
                 continue
-            findings.extend(_extractors(document, parsed, environment))
+            refusals = list(_extractors(document, parsed, environment))
             if isinstance(parsed, AffinityDriver):
                 drivers[parsed.meta.name] = parsed
-                findings.extend(_together(document, parsed, environment))
+                refusals += _together(document, parsed, environment)
+                if not found and not refusals:  # then the operator fences all pools of the driver
+                    rules.append(parse_taint_rule(fence_of(parsed.meta.name, parsed.meta.uid)))
             else:
                 metadata.append((document, parsed))
+            findings.extend(refusals)
+        elif kind == "ResourceSlice" and (unsupported := version_problem(document)):
+            findings.append(finding(document, "apiVersion", "schema", unsupported))
         elif kind == "ResourceSlice":
             try:
                 slices.append((document, parse_slice(document.raw)))
@@ -89,7 +101,7 @@ def lint(documents: Sequence[Document], *, rule_fences: bool = False) -> list[Li
                 rules.append(parse_taint_rule(document.raw))
             except BadObject as problem:
                 findings.append(finding(document, problem.path, "schema", problem.problem))
-    findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences))
+    findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences, version))
     return findings
 
 
@@ -142,6 +154,7 @@ def _pools(
     drivers: Mapping[str, AffinityDriver],
     environment: Environment,
     rule_fences: bool,
+    version: KubernetesVersion,
 ) -> Iterator[LintFinding]:
     estimate = pools.estimates(environment)
     members: dict[tuple[str, str], list[tuple[Document, ResourceSlice]]] = defaultdict(list)
@@ -163,6 +176,7 @@ def _pools(
                 rule_fences=rule_fences,
                 declared=drivers.get(driver),
                 estimate=estimate,
+                version=version,
             )
             if judged.state not in (pools.PoolState.JOINED, pools.PoolState.STOCK):
                 message = f"pool {driver}/{pool}: {judged.state}: {judged.message}"

@@ -1,0 +1,110 @@
+"""``simulate --cluster``: loads a cluster with the files applied. It sends only GET requests."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+from urllib.parse import quote
+
+from sharing_affinity.api.unseen import marker
+from sharing_affinity.cli import _access, simulate
+from sharing_affinity.engine import Options
+from sharing_affinity.inspection import leadership, offline
+from sharing_affinity.inspection.simulation import JSON, Simulation
+from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
+from sharing_affinity.manifests.kinds import VERSIONS, WORKLOADS
+from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
+from sharing_affinity.runtime.kube.kinds import Kind
+
+_PRIORITIES = Kind("PriorityClass", VERSIONS["PriorityClass"], "priorityclasses")
+_MEANS = {
+    kinds.TEMPLATES.kind: "only the templates of the files are known",
+    _PRIORITIES.kind: "only the PriorityClasses of the files are known",
+    **dict.fromkeys(WORKLOADS, "a changed template is noticed only by its claims"),
+}
+
+
+def load(args: argparse.Namespace) -> Simulation:
+    """Read the files and the cluster, and print the warnings. Raises `CommandError`."""
+    documents = read(args.filename, args.recursive)
+    simulate.options_of(args)  # a wrong flag needs no cluster
+    for document in documents if args.namespace else ():
+        if document.raw["kind"] in NAMESPACED and _namespace(document, args.namespace) != args.namespace:
+            raise InputError([document.describe("metadata.namespace", f"differs from -n {args.namespace}")])
+    return _access.ask(args, lambda client: _load(client, documents, args))
+
+
+def _namespace(document: Document, default: str) -> str:
+    metadata = document.raw.get("metadata")
+    return str((metadata.get("namespace") if isinstance(metadata, dict) else "") or default)
+
+
+async def _load(client: Client, documents: Sequence[Document], args: argparse.Namespace) -> Simulation:
+    namespace = args.namespace or await client.login.namespace()
+    leader = await leadership.find(client, args.lease, quick=True)
+    if leader is None and args.lease != "":
+        warn(["cannot read the operator's Lease: its state and settings are unknown"])
+    # The answer is the state after all waiting.
+    learnt = replace((leader.options if leader else None) or Options(), fence_settle=0.0)
+    options = simulate.options_of(args, await leadership.for_server(client, learnt))
+    sight = await snapshot.look(client, kinds.ESSENTIAL, namespace)
+    _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
+    stored, unseen = sight.objects, list(sight.unseen)
+    if kinds.NODES in unseen:
+        stored += offline.nodes_of_slices(stored)
+    further = [*kinds.ADVISORY, kinds.TEMPLATES, _PRIORITIES, *_workload_kinds(documents, namespace)]
+    lists = await asyncio.gather(*(_listed(client, kind, namespace) for kind in further))
+    for kind, objects in zip(further, lists, strict=True):
+        stored += objects or []
+        if objects is None:
+            unseen.append(kind)
+            stored += [marker(kind.kind)] if kind.advisory else []
+    simulation = offline.build(documents, options, namespace, stored)
+    warn(simulation.warnings)
+    _access.warn(_access.as_json(replace(sight, unseen=tuple(k for k in unseen if k.kind not in _MEANS))))
+    warn(dict.fromkeys(f"cannot list {k.resource}: {_MEANS[k.kind]}" for k in unseen if k.kind in _MEANS))
+    if outage := leadership.outage(leader):
+        warn([outage.sentence])
+    return simulation
+
+
+def _workload_kinds(documents: Sequence[Document], namespace: str) -> list[Kind]:
+    """The workloads that the files may change: those of their kinds and namespaces."""
+    wanted = {(d.raw["kind"], _namespace(d, namespace)) for d in documents if d.raw["kind"] in WORKLOADS}
+    wanted |= {("ReplicaSet", within) for kind, within in wanted if kind == "Deployment"}
+    return [
+        Kind(kind, VERSIONS[kind], f"{kind.lower()}s", namespaced=True, within=quote(within, safe=""))
+        for kind, within in sorted(wanted)
+    ]
+
+
+async def _listed(client: Client, kind: Kind, namespace: str) -> list[JSON] | None:
+    """The objects of a kind, or else those of one namespace. None: the caller may list neither."""
+    narrower = kind.namespaced and not kind.within and kind not in kinds.STORAGE
+    for attempt in (kind, replace(kind, within=namespace)) if narrower else (kind,):
+        try:
+            return await snapshot.read(client, [attempt])
+        except ApiError as error:
+            if error.status != 403:
+                raise
+    return None
+
+
+def of_pending_pods(simulation: Simulation, content: JSON) -> JSON:
+    """Reduce the result to what the pending pods use. The rest of a cluster would hide the answer."""
+    users = {pod.meta.uid for pod in simulation.pods.values()}
+    keys = {(key[0], entry.claim) for key, pod in simulation.pods.items() for entry in pod.claims}
+    for key, raw in simulation.claims.items():
+        if any(owner.get("uid") in users for owner in raw["metadata"].get("ownerReferences") or ()):
+            keys.add(key)
+    claims = [claim for claim in content["claims"] if (claim["namespace"], claim["name"]) in keys]
+    results = [
+        r for claim in claims if claim["allocation"] for r in claim["allocation"]["devices"]["results"]
+    ]
+    used = {(result["driver"], result["pool"], result["device"]) for result in results}
+    devices = [row for row in content["devices"] if (row["driver"], row["pool"], row["device"]) in used]
+    return {**content, "claims": claims, "devices": devices}

@@ -1,0 +1,118 @@
+"""Plays kube-controller-manager in a simulation: creates and deletes pods, and the claims of their templates.
+
+A new pod counts as available when it has its devices, or when it needs none of the operator.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from sharing_affinity.api import Pod, parse_pod
+from sharing_affinity.engine import Applied, Gone, NotServed, Placed, PodKey, Reason
+from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
+from sharing_affinity.manifests import claim_templates
+from sharing_affinity.manifests.inventory import EPOCH
+
+
+def admit(simulation: Simulation, raw: JSON, pod: Pod, owned: Mapping[tuple[str, str], str]) -> list[JSON]:
+    """Add a pod, and the missing claims of its templates. Returns these objects for the engine, the pod last.
+
+    ``owned`` has the names of generated claims that exist, by the pod's UID and its name for the claim.
+    """
+    simulation.every_pod[pod.key] = pod
+    if not pod.finished and not pod.node_name and not pod.meta.deleting:
+        simulation.pods[pod.key] = pod
+    namespace, made, statuses = pod.meta.namespace, [], []
+    for entry in pod.claims:
+        if not entry.generated or entry.claim or entry.not_needed or pod.finished:
+            continue
+        name = owned.get((pod.meta.uid, entry.name))
+        if name is None:
+            template = simulation.templates.get((namespace, entry.template))
+            if template is None:
+                simulation.notes[pod.key] = f"ResourceClaimTemplate {entry.template} does not exist"
+                continue
+            claim = claim_templates.generate(
+                pod, entry.name, template, lambda n: (namespace, n) in simulation.claims
+            )
+            name = claim["metadata"]["name"]
+            simulation.claims[namespace, name] = claim
+            made.append(claim)
+        statuses.append({"name": entry.name, "resourceClaimName": name})
+    if statuses:
+        status = dict(raw.get("status") or {})
+        status["resourceClaimStatuses"] = [*(status.get("resourceClaimStatuses") or []), *statuses]
+        raw = {**raw, "status": status}
+    return [*made, raw]
+
+
+def delete(simulation: Simulation, pod: Pod) -> None:
+    """Remove a pod with the claims that it owns. Other claims lose their devices with their last pod."""
+    engine, (namespace, name), uid = simulation.engine, pod.key, pod.meta.uid
+    for known in (simulation.pods, simulation.every_pod, simulation.decisions, simulation.notes):
+        known.pop(pod.key, None)
+    engine.observe(Gone("Pod", namespace, name, uid), EPOCH)
+    resolved = all(entry.claim for entry in pod.claims)
+    keys = [(namespace, entry.claim) for entry in pod.claims] if resolved else list(simulation.claims)
+    for key in keys:
+        raw = simulation.claims.get(key)
+        if raw is None:
+            continue
+        users = (raw.get("status") or {}).get("reservedFor") or []
+        others = [user for user in users if user.get("uid") != uid]
+        if any(owner.get("uid") == uid for owner in raw["metadata"].get("ownerReferences") or ()):
+            del simulation.claims[key]
+            engine.observe(Gone("ResourceClaim", *key, raw["metadata"]["uid"]), EPOCH)
+        elif others != users:
+            status = {**raw["status"], "reservedFor": others or _joined(simulation, key)}
+            simulation.claims[key] = {**raw, "status": status if status["reservedFor"] else {}}
+            engine.observe(Applied(simulation.claims[key]), EPOCH)
+
+
+def _joined(simulation: Simulation, claim: PodKey) -> list[JSON]:
+    """The pods for which kube-scheduler would have reserved an allocated claim by now."""
+    return [
+        {"resource": "pods", "name": pod.meta.name, "uid": pod.meta.uid}
+        for key, pod in simulation.pods.items()
+        if isinstance(simulation.decisions.get(key), Placed | NotServed)
+        and any((key[0], entry.claim) == claim for entry in pod.claims)
+    ]
+
+
+def roll(simulation: Simulation) -> bool:
+    """Take the steps of all workloads that are possible now. Returns whether there were any."""
+    stepped = [_step(simulation, rollout) for rollout in simulation.rollouts]
+    simulation.rollouts[:] = [rollout for rollout in simulation.rollouts if rollout.new or rollout.old]
+    return any(stepped)
+
+
+def _step(simulation: Simulation, rollout: Rollout) -> bool:
+    plan, new, old = rollout.plan, rollout.new, rollout.old
+    before = len(new), len(old)
+    rollout.starting = [key for key in rollout.starting if not _is_available(simulation, key)]
+    lacking = len(new) + len(rollout.starting) - sum(bool(pod.node_name) for pod in old)
+    while old and (not old[0].node_name or lacking < plan.unavailable):
+        lacking += bool(old[0].node_name)
+        delete(simulation, old.popleft())
+    while new and len(old) - len(new) < plan.surge:
+        pod = parse_pod(new[0])
+        if (finished := simulation.every_pod.get(pod.key)) is not None:
+            delete(simulation, finished)
+        for raw in admit(simulation, new.popleft(), pod, {}):
+            simulation.engine.observe(Applied(raw), EPOCH)
+        rollout.starting.append(pod.key)
+    return before != (len(new), len(old))
+
+
+def _is_available(simulation: Simulation, key: PodKey) -> bool:
+    pod, decision = simulation.every_pod[key], simulation.decisions.get(key)
+    if not pod.claims or isinstance(decision, Placed) or simulation.settled_on(pod):
+        return True
+    return decision is not None and decision.reason is Reason.NOT_OURS
+
+
+def stalled(simulation: Simulation) -> Iterator[str]:
+    """Warn of the rollouts that could not end."""
+    for rollout in simulation.rollouts:
+        left = f"{len(rollout.old)} old pod(s) keep their devices"
+        yield rollout.plan.workload.describe("", f"the rollout stops because new pods stay pending; {left}")

@@ -1,0 +1,163 @@
+"""Loads the objects of files, alone or applied to those of a cluster, into an engine.
+
+A mistake in a file is an error. An invalid object of a cluster is left out, as in the operator.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import (
+    BadObject,
+    KubernetesVersion,
+    fence_of,
+    names,
+    parse_affinity_driver,
+    parse_claim,
+    parse_class,
+    parse_pod,
+)
+from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.reasons import SliceReason
+from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.inspection import controller_manager
+from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
+from sharing_affinity.manifests import claim_templates, kinds, volumes, workloads
+from sharing_affinity.manifests.claim_templates import TEMPLATE
+from sharing_affinity.manifests.documents import Document, InputError, read, warn
+from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
+from sharing_affinity.manifests.new_pods import PodDefaults
+
+_UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
+_NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "PriorityClass")
+
+
+def load(
+    files: Iterable[str],
+    options: Options,
+    *,
+    recursive: bool = False,
+    namespace: str = "",
+    version: KubernetesVersion | None = None,
+) -> Simulation:
+    """Read files into an engine, and print the warnings. Raises :class:`InputError` with all problems.
+
+    Without a ``version``, a newer kubelet among the Nodes replaces that of the options.
+    """
+    documents = read(files, recursive)
+    version = version or kinds.kubernetes_version(documents, options.kubernetes_version)
+    simulation = build(documents, replace(options, kubernetes_version=version), namespace)
+    warn(simulation.warnings)
+    return simulation
+
+
+def build(
+    documents: Iterable[Document], options: Options, namespace: str = "", stored: Iterable[JSON] | None = None
+) -> Simulation:
+    """Create an engine with the objects of an `Inventory`, and the pods and claims that controllers add."""
+    loader = _Loader(Inventory(documents, namespace or "default", stored), options)
+    return loader.load()
+
+
+def extract_all(engine: Engine) -> None:
+    while engine.extract(1000):
+        pass
+
+
+class _Loader:
+    def __init__(self, inventory: Inventory, options: Options) -> None:
+        self._inventory, self._defaults = inventory, PodDefaults(inventory)
+        self._engine = Engine(replace(options, bind_wait=0.0))  # no pod is ever bound
+        self._simulation = Simulation(self._engine, {}, {}, {})
+        self._owned: dict[tuple[str, str], str] = {}
+        self._pods: list[JSON] = []
+
+    def load(self) -> Simulation:
+        inventory, simulation = self._inventory, self._simulation
+        # Pods come last, because they need their claims and templates.
+        for document in sorted(inventory.objects.values(), key=lambda one: one.raw["kind"] == "Pod"):
+            try:
+                self._take(document)
+            except BadObject as error:
+                found = inventory.problems if document.origin else simulation.warnings
+                found.append(document.describe(error.path, error.problem))
+        plans = workloads.plans(inventory, self._defaults)
+        if inventory.problems:
+            raise InputError(dict.fromkeys(inventory.problems))
+        made = [document for plan in plans for document in self._start(plan)]
+        # Of two volume claims with one name, the later one counts.
+        implied = volumes.implied([*made, *inventory.objects.values()], inventory.is_cluster)
+        for raw in (*implied, *simulation.claims.values(), *self._pods):
+            self._engine.observe(Applied(raw), EPOCH)
+        for pod in (pod for plan in plans for pod in plan.surplus):
+            controller_manager.delete(simulation, pod)
+        controller_manager.roll(simulation)
+        self._fence()
+        extract_all(self._engine)
+        simulation.warnings += inventory.notes.lines()
+        return simulation
+
+    def _take(self, document: Document) -> None:
+        """Check an object, and hand it to the engine or keep it for later. Raises `BadObject`."""
+        raw, simulation = document.raw, self._simulation
+        kind, key = raw["kind"], identity_of(raw)[1:]
+        unknown: Iterable[str] = ()
+        if kind == "Pod":
+            if document.origin:
+                raw = {
+                    **raw,
+                    "spec": self._defaults.spec(document, Reader.document_of(raw, kind).obj("spec")),
+                }
+            pod = parse_pod(raw)
+            self._pods.append(controller_manager.admit(simulation, raw, pod, self._owned)[-1])
+            unknown = pod.unsupported
+        elif kind == "ResourceClaim":
+            # An invalid claim of a cluster still holds its devices.
+            simulation.claims[key] = raw
+            claim = parse_claim(raw)
+            claim_templates.check_requests(claim, Reader.document_of(raw, kind))
+            self._owned.setdefault((claim.owner_pod, claim.pod_claim_name), claim.meta.name)
+            unknown = claim.unsupported
+        elif kind == TEMPLATE:
+            unknown = [f"spec.{path}" for path in claim_templates.checked(raw).unsupported]
+            simulation.templates[key] = raw
+        elif kind not in _NOT_FOR_THE_ENGINE:
+            if problem := self._engine.observe(Applied(raw), EPOCH).problem:
+                raise problem
+            if kind in ("DeviceClass", names.DRIVER_KIND):
+                unknown = (
+                    parse_class(raw) if kind == "DeviceClass" else parse_affinity_driver(raw)
+                ).unsupported
+        for path in unknown:
+            self._inventory.notes.add(document, path, _UNKNOWN_FIELD)
+
+    def _start(self, plan: workloads.Plan) -> list[Document]:
+        """Make the objects of a plan. Its pods wait for their turn."""
+        made = list(plan.new)
+        pods = deque(document.raw for document in made if document.raw["kind"] == "Pod")
+        self._simulation.rollouts.append(Rollout(plan, pods, deque(plan.old)))
+        return made
+
+    def _fence(self) -> None:
+        """Act on the SharingAffinityDrivers as the operator does, and note all extractors that it refuses."""
+        inventory, engine = self._inventory, self._engine
+        for status in engine.driver_statuses(EPOCH):
+            document = inventory.objects[names.DRIVER_KIND, "", status.name]
+            if not status.accepted:
+                self._refuse(document, status.accepted_reason, status.accepted_message)
+            elif not status.fenced:
+                engine.observe(Applied(fence_of(status.name, status.uid)), EPOCH)
+        for document in inventory.of_kind(names.SLICE_KIND):
+            found = engine.slice_status(document.raw["metadata"]["name"])
+            if found is not None and not found.accepted:
+                self._refuse(document, found.accepted_reason, found.accepted_message)
+
+    def _refuse(self, document: Document, reason: str, message: str) -> None:
+        if reason == SliceReason.TOO_EXPENSIVE:
+            entries = document.raw["spec"]["sharingAffinity"]
+            message += f"; {cost_advice(*(entry['expression'] for entry in entries))}"
+        self._inventory.notes.add(document, "spec.sharingAffinity", f"not accepted: {message}")

@@ -1,0 +1,99 @@
+"""The state of a simulation, and its result as data."""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import dataclass, field
+from typing import Any
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Finding
+from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey
+from sharing_affinity.manifests.inventory import EPOCH
+from sharing_affinity.manifests.workloads import Plan
+
+JSON = dict[str, Any]
+
+
+@dataclass(slots=True)
+class Rollout:
+    """How far the plan of a workload has got: the pods to create, to delete, and those without a node yet."""
+
+    plan: Plan
+    new: deque[JSON]
+    old: deque[Pod]
+    starting: list[PodKey] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class Simulation:
+    """The result: decisions by pod, the final claims, and the engine."""
+
+    engine: Engine
+    pods: dict[PodKey, Pod]
+    every_pod: dict[PodKey, Pod]
+    claims: dict[PodKey, JSON]
+    decisions: dict[PodKey, Decision] = field(default_factory=dict)
+    notes: dict[PodKey, str] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
+    now: float = EPOCH
+    outage: Finding | None = None
+    """Why the operator of the cluster allocates nothing."""
+    templates: dict[tuple[str, str], JSON] = field(default_factory=dict)
+    rollouts: list[Rollout] = field(default_factory=list)
+
+    def as_json(self) -> JSON:
+        """The output of ``simulate -o json``."""
+        return {
+            "pods": [self._pod(key) for key in sorted(self.pods)],
+            "claims": [
+                {
+                    "namespace": key[0],
+                    "name": key[1],
+                    "allocation": (self.claims[key].get("status") or {}).get("allocation"),
+                }
+                for key in sorted(self.claims)
+            ],
+            "devices": device_rows(self.engine),
+        }
+
+    def _pod(self, key: PodKey) -> JSON:
+        decision = self.decisions[key]
+        node, message = self.settled_on(self.every_pod[key]), ""
+        if isinstance(decision, Placed):
+            node, reason = decision.node, "Allocated"
+        elif node is not None:
+            reason = "AlreadyAllocated"
+        else:
+            reason, message = decision.reason.value, decision.message or self.notes.get(key, "")
+            if not message and decision.finding is not None:
+                message = decision.finding.sentence
+        return {"namespace": key[0], "name": key[1], "node": node, "reason": reason, "message": message}
+
+    def settled_on(self, pod: Pod) -> str | None:
+        """The node of a pod that needs no decision, because all its claims are allocated."""
+        claims = (self.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims if entry.claim)
+        if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
+            return pod.node_name
+        return self.engine.pinned_node(pod.key) or None
+
+
+def device_rows(engine: Engine) -> list[JSON]:
+    """All devices of affinity pools, with state and lock."""
+    rows = []
+    for pool in engine.lock_table():
+        for device in pool.devices:
+            # A held device without its pool accepts no new claims, like an Unreconstructable one.
+            known = device.state is not DeviceState.UNKNOWN
+            state = device.state if known else DeviceState.UNRECONSTRUCTABLE
+            lock = dict(device.keys) if device.state is DeviceState.LOCKED else None
+            rows.append(
+                {
+                    "driver": pool.driver,
+                    "pool": pool.pool,
+                    "device": device.device,
+                    "state": state.value,
+                    "lock": lock,
+                }
+            )
+    return sorted(rows, key=lambda r: (r["driver"], r["pool"], r["device"]))

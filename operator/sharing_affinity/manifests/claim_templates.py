@@ -1,0 +1,74 @@
+"""Checks claims and their templates, and makes the claim of a template as its controller does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from sharing_affinity.api import BadObject, Claim, Pod, names, parse_claim
+from sharing_affinity.api.reader import Reader
+from sharing_affinity.manifests import naming
+from sharing_affinity.manifests.documents import JSON
+
+TEMPLATE: Final = "ResourceClaimTemplate"
+
+
+def parse(raw: Mapping[str, Any]) -> Claim:
+    """A claim, or the claim that a template describes. Raises `BadObject`."""
+    root = Reader.document_of(raw, raw["kind"])
+    owner = root.obj("spec") if raw["kind"] == TEMPLATE else root
+    metadata = {"namespace": "default", "uid": "-", **root.obj("metadata").data}
+    claim = {"kind": "ResourceClaim", "metadata": metadata, "spec": owner.obj("spec").data}
+    try:
+        return parse_claim(claim)
+    except BadObject as error:
+        raise (owner if error.path.startswith("spec") else root).fail(error.path, error.problem) from None
+
+
+def checked(raw: Mapping[str, Any]) -> Claim:
+    """As `parse`, but refuse also the usual mistakes that an API server would refuse."""
+    claim = parse(raw)
+    owner = Reader.document_of(raw, raw["kind"])
+    if raw["kind"] == TEMPLATE:
+        owner = owner.obj("spec")
+        if not owner.has("spec"):
+            raise owner.fail("spec", "is missing; a template has the claim's devices in spec.spec")
+        for field in ("labels", "annotations"):
+            owner.obj("metadata").text_map(field)
+    check_requests(claim, owner)
+    return claim
+
+
+def check_requests(claim: Claim, owner: Reader) -> None:
+    """Refuse a request that asks for nothing. ``owner`` is the object that has the claim's spec."""
+    for index, request in enumerate(claim.requests):
+        if not request.alternatives():
+            problem = "needs exactly or firstAvailable; since v1beta2, deviceClassName is a field of exactly"
+            raise owner.fail(f"spec.devices.requests[{index}]", problem)
+
+
+def generate(pod: Pod, entry: str, template: JSON, is_taken: Callable[[str], bool]) -> JSON:
+    """The claim for an entry of a pod's resourceClaims. Name and UID are derived from the pod's UID."""
+    spec, seed = template["spec"], f"{pod.meta.uid}/{entry}"
+    metadata = spec.get("metadata") or {}
+    return {
+        "apiVersion": names.RESOURCE_API_VERSION,
+        "kind": "ResourceClaim",
+        "metadata": {
+            "labels": metadata.get("labels"),
+            "name": naming.generated(f"{pod.meta.name}-{entry}"[:57] + "-", seed, is_taken),
+            "namespace": pod.meta.namespace,
+            "uid": naming.uid(seed),
+            "annotations": {**(metadata.get("annotations") or {}), names.POD_CLAIM_ANNOTATION: entry},
+            "ownerReferences": [
+                {
+                    "apiVersion": "v1",
+                    "kind": "Pod",
+                    "name": pod.meta.name,
+                    "uid": pod.meta.uid,
+                    "controller": True,
+                }
+            ],
+        },
+        "spec": spec["spec"],
+    }

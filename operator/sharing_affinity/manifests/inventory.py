@@ -1,0 +1,104 @@
+"""The objects that an API server would have after the input is applied: one for each name, with namespace and
+UID."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import BadObject
+from sharing_affinity.api.reader import Reader, format_time, parse_time
+from sharing_affinity.manifests import applying, kinds, naming
+from sharing_affinity.manifests.documents import JSON, NAMESPACED, Document, InputError, check_version
+from sharing_affinity.manifests.notes import Notes
+
+Identity = tuple[str, str, str]
+"""Kind, namespace and name."""
+EPOCH: Final = 1_767_225_600
+"""The time of a simulation."""
+
+
+class Inventory:
+    """The objects by identity, with the problems and warnings that were found so far.
+
+    ``stored`` are the objects of a cluster. With them, documents are applied as by ``kubectl apply``. Without
+    them, a later document replaces an earlier one. ``namespace`` is for objects that name none.
+    """
+
+    def __init__(
+        self, documents: Iterable[Document], namespace: str = "default", stored: Iterable[JSON] | None = None
+    ) -> None:
+        self.objects: dict[Identity, Document] = {}
+        self.changed: dict[Identity, JSON | None] = {}
+        """What is applied, and no part of a dump, each with the stored object that it changes. Without a
+        cluster, these are only workloads."""
+        self.problems: list[str] = []
+        self.notes = Notes()
+        self.is_cluster = stored is not None
+        self._namespace = namespace
+        for raw in stored or ():
+            self.objects[identity_of(raw)] = Document(raw)
+        self._now = format_time(self.later())
+        for document in kinds.select(documents, self.notes, placing=True):
+            with self.checking(document):
+                check_version(document)
+                self._add(self._in_namespace(document))
+
+    def of_kind(self, kind: str) -> Iterator[Document]:
+        return (document for identity, document in self.objects.items() if identity[0] == kind)
+
+    def later(self) -> float:
+        """A time after the creation of all pods. So new pods queue behind them."""
+        created = (str(pod.raw["metadata"].get("creationTimestamp") or "") for pod in self.of_kind("Pod"))
+        return min(max(parse_time(max(created, default="")) or 0, EPOCH), 2 * EPOCH) + 1
+
+    @contextmanager
+    def checking(self, document: Document) -> Iterator[None]:
+        """Note the problem of an object, and go on. So one run reports the problems of all objects."""
+        try:
+            yield
+        except BadObject as error:
+            self.problems.append(document.describe(error.path, error.problem))
+        except InputError as error:
+            self.problems += error.lines
+
+    def _in_namespace(self, document: Document) -> Document:
+        raw = document.raw
+        metadata = raw.get("metadata")
+        if not isinstance(metadata, Mapping) or metadata.get("name") in (None, ""):
+            raise InputError([f"{document.locate('metadata')}: {raw['kind']}: metadata.name is missing"])
+        given = Reader.document_of(raw, raw["kind"]).obj("metadata")
+        given.text("name")
+        filled = {
+            key: value for key, value in metadata.items() if key not in ("resourceVersion", "namespace")
+        }
+        if raw["kind"] in NAMESPACED:
+            filled["namespace"] = given.text("namespace") or self._namespace
+        return Document({**raw, "metadata": filled}, document.origin, document.path)
+
+    def _add(self, document: Document) -> None:
+        raw, identity = document.raw, identity_of(document.raw)
+        before = self.objects.get(identity)
+        is_manifest = self.is_cluster or not raw["metadata"].get("uid")
+        is_workload = identity[0] in kinds.WORKLOADS
+        stored = before.raw if before and identity not in self.changed else self.changed.get(identity)
+        if stored and is_manifest and (self.is_cluster or is_workload):
+            raw = applying.applied(stored, raw)
+            if field := applying.refused_field(stored, raw):
+                problem = "cannot be changed, so the object stays as it is; delete it, or use another name"
+                self.notes.add(document, field, problem)
+                return
+        else:
+            raw = applying.created(raw, self._now) if self.is_cluster else raw
+            raw["metadata"]["uid"] = raw["metadata"].get("uid") or naming.uid("/".join(identity))
+            if before is not None and before.raw != raw:
+                self.notes.add(document, "", f"replaces that of {before.locate()}")
+        if is_manifest and (self.is_cluster or is_workload):
+            self.changed[identity] = stored
+        self.objects[identity] = document if raw is document.raw else replace(document, raw=raw)
+
+
+def identity_of(raw: JSON) -> Identity:
+    return raw["kind"], raw["metadata"].get("namespace", ""), raw["metadata"]["name"]

@@ -1,0 +1,34 @@
+"""The pods of Deployments, ReplicaSets, StatefulSets, DaemonSets and Jobs, as their controllers make them.
+
+Only missing pods are made. If a manifest changes a workload of a dump or a cluster, its pods are replaced.
+"""
+
+from __future__ import annotations
+
+from sharing_affinity.manifests import kinds, limits
+from sharing_affinity.manifests.inventory import Inventory
+from sharing_affinity.manifests.new_pods import PodDefaults
+from sharing_affinity.manifests.workloads.controllers import CONTROLLERS
+from sharing_affinity.manifests.workloads.workload import Plan as Plan
+from sharing_affinity.manifests.workloads.workload import Surroundings, Workload
+
+
+def plans(inventory: Inventory, defaults: PodDefaults) -> list[Plan]:
+    """What the controllers would do for the workloads of the files. Problems go to the inventory."""
+    documents = [d for (kind, *_), d in inventory.objects.items() if kind in kinds.WORKLOADS and d.origin]
+    if not documents:
+        return []
+    found, total = [], 0
+    surroundings = Surroundings(inventory, defaults)
+    for document in documents:
+        with inventory.checking(document):
+            workload = Workload(document, surroundings)
+            if workload.is_idle:
+                continue
+            plan = CONTROLLERS[workload.kind](workload)
+            if total + plan.count > limits.PODS:
+                problem = f"too many pods: all workloads together may make {limits.PODS:,}"
+                raise workload.spec.fail("parallelism" if workload.kind == "Job" else "replicas", problem)
+            total += plan.count
+            found.append(plan)
+    return found

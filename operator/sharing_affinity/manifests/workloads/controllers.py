@@ -1,0 +1,284 @@
+"""The rules of each controller of Kubernetes: how many pods it wants, and what they look like."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from itertools import islice
+from typing import Final
+
+from sharing_affinity.api import Pod, parse_pod, parse_volume_claim
+from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.reader import Reader
+from sharing_affinity.manifests import limits, naming
+from sharing_affinity.manifests.documents import JSON, Document
+from sharing_affinity.manifests.workloads.workload import (
+    REVISION,
+    Owner,
+    Plan,
+    Workload,
+    controller_of,
+    valid,
+)
+from sharing_affinity.nodes import fit
+
+_CONTROLLER_REVISION: Final = "controller-revision-hash"
+_COMPLETION_INDEX: Final = "batch.kubernetes.io/job-completion-index"
+_JOB_CONTROLLER: Final = "kubernetes.io/job-controller"
+_JOB_ENDS: Final = ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
+_DAEMON_TOLERATIONS: Final = (
+    ("not-ready", "NoExecute"),
+    ("unreachable", "NoExecute"),
+    ("disk-pressure", "NoSchedule"),
+    ("memory-pressure", "NoSchedule"),
+    ("pid-pressure", "NoSchedule"),
+    ("unschedulable", "NoSchedule"),
+)
+_REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
+
+
+def _active(objects: Iterable[JSON]) -> list[Pod]:
+    """The pods that count as replicas, in the order of deletion: those without a node, then the newest."""
+    pods = [pod for pod in valid(parse_pod, objects) if not pod.finished and not pod.meta.deleting]
+    return sorted(pods, key=lambda pod: (not pod.node_name, pod.meta.created, pod.meta.name), reverse=True)
+
+
+def _share(update: Reader, key: str, default: int | str, total: int, *, round_up: bool) -> int:
+    """Read a number of pods, or a percentage of ``total``."""
+    value = update.data[key] if update.has(key) else default
+    if isinstance(value, str) and re.fullmatch(r"[0-9]{1,9}%", value):
+        return (int(value[:-1]) * total + (99 if round_up else 0)) // 100
+    if type(value) is not int or value < 0:
+        raise update.fail(key, "must be a number of pods, or a percentage such as 25%")
+    return value
+
+
+def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: list[Pod]) -> Plan:
+    """Bring the pods of one ReplicaSet to the wanted number."""
+    wanted, stored = workload.count("replicas"), workload.stored
+    count = max(wanted - len(pods), 0)
+    names = (workload.generated_name(f"{owner.name}-", index) for index in range(count))
+    # During a rollout, a dump has more pods than replicas.
+    scaled = (stored.get("spec") or {}).get("replicas") != wanted if stored else workload.is_applied
+    surplus = pods[: max(len(pods) - wanted, 0)] if scaled else []
+    return Plan(
+        workload.document, wanted, count, (workload.pod(n, labels, owner=owner) for n in names), surplus
+    )
+
+
+def _replica_set(workload: Workload) -> Plan:
+    return _replicas(workload, workload.as_owner, {}, _active(workload.owned() + workload.adopted()))
+
+
+def _deployment(workload: Workload) -> Plan:
+    sets = {
+        Owner("ReplicaSet", raw["metadata"]["name"], raw["metadata"]["uid"]): raw
+        for raw in workload.owned("ReplicaSet")
+    }
+    objects = [raw for owner in sets for raw in workload.owned(owner=owner)]
+    objects += workload.owned() + workload.adopted(REVISION)
+    pods, paused = _active(objects), workload.spec.flag("paused")
+    same = next((owner for owner, raw in sets.items() if _has_template(raw, workload)), None)
+    old = [
+        pod
+        for pod in pods
+        if not paused and workload.is_outdated(pod) and not (same and pod.owner == f"ReplicaSet/{same.name}")
+    ]
+    outdated = {pod.key for pod in old}
+    current = [pod for pod in pods if pod.key not in outdated]
+    name = f"{workload.name}-{workload.revision}"
+    if same is None and current:
+        newest = max(current, key=lambda pod: pod.meta.created).meta.name
+        same = next(controller_of(raw) for raw in objects if raw["metadata"]["name"] == newest)
+    owner = same or Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
+    plan = _replicas(workload, owner, {REVISION: owner.name.rpartition("-")[2]}, current)
+    if paused and not sets and not pods:
+        return replace(plan, count=0, new=())
+    strategy = workload.spec.obj("strategy")
+    if strategy.text("type") == "Recreate":
+        return replace(plan, surplus=plan.surplus + old)
+    update = strategy.obj("rollingUpdate")
+    surge = _share(update, "maxSurge", "25%", plan.wanted, round_up=True)
+    unavailable = _share(update, "maxUnavailable", "25%", plan.wanted, round_up=False)
+    return replace(plan, old=old, surge=surge, unavailable=unavailable or int(not surge))
+
+
+def _has_template(replica_set: JSON, workload: Workload) -> bool:
+    template = Reader.document_of(replica_set, "ReplicaSet").obj("spec").obj("template")
+    labels = {
+        key: value for key, value in template.obj("metadata").text_map("labels").items() if key != REVISION
+    }
+    return (labels, template.obj("metadata").data.get("annotations"), template.data.get("spec")) == (
+        workload.labels,
+        workload.template.obj("metadata").data.get("annotations"),
+        workload.template.data["spec"],
+    )
+
+
+def _stateful_set(workload: Workload) -> Plan:
+    wanted, start = workload.count("replicas"), workload.count("start", workload.spec.obj("ordinals"), 0)
+    ordinals = range(start, start + wanted)
+    pods: dict[int, Pod] = {}
+    for pod in valid(parse_pod, workload.owned() + workload.adopted()):
+        name, _, ordinal = pod.meta.name.rpartition("-")
+        if name == workload.name and re.fullmatch("[0-9]{1,10}", ordinal) and not pod.finished:
+            pods[int(ordinal)] = pod
+    strategy = workload.spec.obj("updateStrategy")
+    update = strategy.obj("rollingUpdate")
+    rolling = (
+        ordinals[workload.count("partition", update, 0) :] if strategy.text("type") != "OnDelete" else ()
+    )
+    replaced = [n for n in sorted(pods, reverse=True) if n in rolling and workload.is_outdated(pods[n])]
+    free = (n for n in ordinals if n not in pods and not workload.is_taken(f"{workload.name}-{n}"))
+    missing = list(islice(free, limits.PODS + 1))
+    claims = [_volume_claim(template) for template in workload.spec.each("volumeClaimTemplates")]
+    made = (one for turn, n in enumerate(missing + replaced) for one in _member(workload, claims, n, turn))
+    return Plan(
+        workload.document,
+        wanted,
+        len(missing) + len(replaced),
+        made,
+        surplus=[pod for ordinal, pod in pods.items() if ordinal not in ordinals and workload.is_applied],
+        old=[pods[ordinal] for ordinal in replaced],
+        unavailable=max(_share(update, "maxUnavailable", 1, wanted, round_up=False), 1),
+    )
+
+
+def _volume_claim(template: Reader) -> JSON:
+    metadata = {**template.obj("metadata").data, "name": template.obj("metadata").text("name", None)}
+    claim = {"kind": "PersistentVolumeClaim", "metadata": metadata, "spec": template.obj("spec").data}
+    try:
+        parse_volume_claim(claim)
+    except BadObject as error:
+        raise template.fail(error.path, error.problem) from None
+    return claim
+
+
+def _member(workload: Workload, claims: list[JSON], ordinal: int, turn: int) -> Iterator[Document]:
+    """The volume claims of an ordinal, and its pod."""
+    name = f"{workload.name}-{ordinal}"
+    volumes = {}
+    for index, claim in enumerate(claims):
+        volume = claim["metadata"]["name"]
+        metadata = {**claim["metadata"], "name": f"{volume}-{name}", "namespace": workload.namespace}
+        yield workload.part(f"spec.volumeClaimTemplates[{index}]", {**claim, "metadata": metadata})
+        volumes[volume] = {"name": volume, "persistentVolumeClaim": {"claimName": metadata["name"]}}
+    others = [one for one in workload.pod_spec.get("volumes") or () if str(one.get("name")) not in volumes]
+    labels = {
+        _CONTROLLER_REVISION: f"{workload.name}-{workload.revision}",
+        "statefulset.kubernetes.io/pod-name": name,
+        "apps.kubernetes.io/pod-index": str(ordinal),
+    }
+    yield workload.pod(name, labels, {"volumes": [*volumes.values(), *others]}, turn=turn)
+
+
+def _daemon_set(workload: Workload) -> Plan:
+    added = [*_DAEMON_TOLERATIONS]
+    if workload.pod_spec.get("hostNetwork"):
+        added.append(("network-unavailable", "NoSchedule"))
+    tolerations = [
+        *(workload.pod_spec.get("tolerations") or ()),
+        *(
+            {"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": effect}
+            for key, effect in added
+        ),
+    ]
+    sample = workload.view({**workload.pod_spec, "tolerations": tolerations})
+    pods = {
+        pod.node_name or (pod.node_affinity.single_node() if pod.node_affinity else ""): pod
+        for pod in _active(workload.owned() + workload.adopted())
+    }
+    wanted, surplus = [], []
+    for node in workload.surroundings.nodes:
+        selected = sample.node_name in ("", node.name) and fit.selects(sample, node)
+        if selected and not fit.is_repelled(sample, node):
+            wanted.append(node.name)
+        elif node.name in pods and (not selected or fit.is_repelled(sample, node, ("NoExecute",))):
+            surplus.append(pods[node.name])
+    strategy = workload.spec.obj("updateStrategy")
+    rolling = wanted if strategy.text("type") != "OnDelete" else ()
+    replaced = [node for node in rolling if node in pods and workload.is_outdated(pods[node])]
+    nodes = [node for node in wanted if node not in pods] + replaced
+
+    def pod_on(node: str) -> Document:
+        affinity = workload.pod_spec.get("affinity") or {}
+        terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}]
+        pinned = {**(affinity.get("nodeAffinity") or {}), _REQUIRED: {"nodeSelectorTerms": terms}}
+        spec = {"tolerations": tolerations, "affinity": {**affinity, "nodeAffinity": pinned}}
+        name = workload.generated_name(f"{workload.name}-", node)
+        return workload.pod(name, {_CONTROLLER_REVISION: workload.revision}, spec)
+
+    update = strategy.obj("rollingUpdate")
+    surge = _share(update, "maxSurge", 0, len(wanted), round_up=True)
+    return Plan(
+        workload.document,
+        len(wanted),
+        len(nodes),
+        map(pod_on, nodes),
+        surplus if workload.is_applied else [],
+        old=[pods[node] for node in replaced],
+        surge=surge,
+        unavailable=0 if surge else max(_share(update, "maxUnavailable", 1, len(wanted), round_up=True), 1),
+    )
+
+
+def _job(workload: Workload) -> Plan:
+    spec, status = workload.spec, workload.root.obj("status")
+    objects = workload.owned() + workload.adopted()
+    pods = _active(objects)
+    done = [pod for pod in valid(parse_pod, objects) if pod.phase == "Succeeded"]
+    succeeded, wanted = max(status.integer("succeeded"), len(done)), workload.count("parallelism")
+    if spec.has("completions"):
+        wanted = min(wanted, max(workload.count("completions") - succeeded, 0))
+    elif succeeded:
+        wanted = min(wanted, len(pods))
+    ended = any(c.text("type") in _JOB_ENDS and c.text("status") == "True" for c in status.each("conditions"))
+    if spec.text("managedBy") not in ("", _JOB_CONTROLLER):
+        workload.surroundings.inventory.notes.add(
+            workload.document, "spec.managedBy", "its pods are left out"
+        )
+        wanted = len(pods)
+    if ended or spec.flag("suspend"):
+        wanted = 0
+    labels: dict[str, str] = {}
+    if not spec.flag("manualSelector"):
+        for prefix in ("", "batch.kubernetes.io/"):
+            labels |= {f"{prefix}job-name": workload.name, f"{prefix}controller-uid": workload.uid}
+    count = max(wanted - len(pods), 0)
+    made = (workload.pod(workload.generated_name(f"{workload.name}-", n), labels) for n in range(count))
+    if spec.text("completionMode") == "Indexed":
+        if not spec.has("completions"):
+            raise spec.fail("completions", "is missing; an Indexed Job needs it")
+        made = (
+            workload.pod(
+                workload.generated_name(f"{workload.name[: 56 - len(str(index))]}-{index}-", index),
+                {**labels, _COMPLETION_INDEX: str(index)},
+                turn=turn,
+            )
+            for turn, index in enumerate(islice(_open_indexes(workload, pods + done), count))
+        )
+    surplus = pods[: max(len(pods) - wanted, 0)] if workload.is_applied else []
+    return Plan(workload.document, wanted, count, made, surplus)
+
+
+def _open_indexes(workload: Workload, pods: list[Pod]) -> Iterator[int]:
+    """The indexes of a Job that have neither a pod nor a result."""
+    status = workload.root.obj("status")
+    texts = [status.text("completedIndexes"), status.text("failedIndexes")]
+    texts += [pod.labels.get(_COMPLETION_INDEX, "") for pod in pods]
+    spans = re.findall("([0-9]{1,10})(?:-([0-9]{1,10}))?", ",".join(texts))
+    start, end = 0, workload.count("completions")
+    for first, last in sorted((int(first), int(last or first)) for first, last in spans):
+        yield from range(start, min(first, end))
+        start = max(start, last + 1)
+    yield from range(start, end)
+
+
+CONTROLLERS: Final[dict[str, Callable[[Workload], Plan]]] = {
+    "Deployment": _deployment,
+    "ReplicaSet": _replica_set,
+    "StatefulSet": _stateful_set,
+    "DaemonSet": _daemon_set,
+    "Job": _job,
+}

@@ -1,0 +1,27 @@
+"""Manifests of workloads as people write them: without namespace, UID and defaults."""
+
+from __future__ import annotations
+
+
+def template(name, spec):
+    """A ResourceClaimTemplate for the spec of a claim."""
+    head = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaimTemplate", "metadata": {"name": name}}
+    return {**head, "spec": {"spec": spec}}
+
+
+def workload(kind, name, claim_template, pod=None, **spec):
+    """A workload whose pods have the label ``app`` and one claim. ``pod`` has more fields of their spec."""
+    pod_spec = {
+        "terminationGracePeriodSeconds": 0,
+        "containers": [{"name": "main", "image": "none", "resources": {"requests": {"cpu": 0.1}}}],
+        "resourceClaims": [{"name": "nic", "resourceClaimTemplateName": claim_template}],
+        **({"restartPolicy": "Never"} if kind == "Job" else {}),
+        **(pod or {}),
+    }
+    selector = {} if kind == "Job" else {"selector": {"matchLabels": {"app": name}}}
+    return {
+        "apiVersion": "batch/v1" if kind == "Job" else "apps/v1",
+        "kind": kind,
+        "metadata": {"name": name},
+        "spec": {**selector, "template": {"metadata": {"labels": {"app": name}}, "spec": pod_spec}, **spec},
+    }

@@ -1,0 +1,272 @@
+"""``simulate --cluster`` predicts what `kubectl apply`, the real controllers and the operator then do."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections import Counter
+from contextlib import suppress
+
+import pytest
+import yaml
+from harness.apps import template, workload
+from harness.faults import FaultProxy
+from harness.operator import SUBNET, Site, command, eventually, install, running
+
+from e2e import local
+from e2e.api import STRATEGIC_PATCH
+from e2e.controlplane import FEW_CONTROLLERS
+from e2e.errors import ApiError
+from sharing_affinity.api import parse_pod
+from sharing_affinity.engine import Options
+from sharing_affinity.inspection import offline
+from sharing_affinity.manifests.documents import read
+
+pytestmark = pytest.mark.integration
+
+CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job")
+RUNNING = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    controllers = (*FEW_CONTROLLERS, *(f"{name}-controller" for name in CONTROLLERS))
+    started = local.up(local.Options(name=f"pytest-what-{os.getpid()}", nodes=0, controllers=controllers))
+    try:
+        with running(install(started), "--fence-settle", "0"):
+            yield started
+    finally:
+        started.down()
+
+
+class Stage(Site):
+    def __init__(self, cluster, namespace, folder):
+        cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+        local.wait_usable(cluster, namespace)
+        super().__init__(cluster, namespace)
+        self.file, self.folder = folder / "new.yaml", folder
+        self.admin = self.caller("admin", role="cluster-admin")
+
+    def templates(self, *subnets):
+        return [template(subnet, self.claim_spec(subnet)) for subnet in subnets]
+
+    def pods(self):
+        return self.cluster.request("GET", self.path("pod"))["items"]
+
+    def predict(self, *manifests, caller=None):
+        """Run the command through a proxy that sees every request. The namespace is that of the context."""
+        self.file.write_text(yaml.safe_dump_all(manifests))
+        with FaultProxy(self.cluster.kubeconfig) as proxy:
+            config = proxy.kubeconfig(caller or self.admin, self.folder / "proxied")
+            content = yaml.safe_load(config.read_text())
+            content["contexts"][0]["context"]["namespace"] = self.namespace
+            config.write_text(yaml.safe_dump(content))
+            done = command(config, "simulate", "--cluster", "-o", "json", "-f", str(self.file))
+        assert done.returncode == 0, done.stderr
+        assert {method for _, method, _, _ in proxy.log} == {"GET"}
+        return json.loads(done.stdout), done.stderr
+
+    def play(self, *manifests):
+        """Predict, apply, and wait until the cluster stays as predicted.
+
+        Returns the new and pending pods by workload and whether they have a node, the locks, and warnings.
+        """
+        settled = {pod["metadata"]["uid"] for pod in self.pods() if pod["spec"].get("nodeName")}
+        content, warnings = self.predict(*manifests)
+        ours = [pod for pod in content["pods"] if pod["namespace"] == self.namespace]
+        pods = Counter((pod["name"].partition("-")[0], bool(pod["node"])) for pod in ours)
+        locks = sorted(
+            d["lock"]["subnet"] for d in content["devices"] if d["lock"] and d["driver"] == self.driver
+        )
+        self.cluster.kubectl(
+            "apply", "-n", self.namespace, "-f", str(self.file), check="cannot be changed" not in warnings
+        )
+        since = time.monotonic()
+
+        def stays():
+            nonlocal since
+            self.found = self.new_pods(settled), self.held_subnets()
+            if self.found != (pods, locks):
+                since = time.monotonic()
+            return time.monotonic() - since > 1.5
+
+        with suppress(AssertionError):
+            eventually("the prediction", stays)
+        assert self.found == (pods, locks)
+        return dict(pods), locks, warnings
+
+    def new_pods(self, settled):
+        """Count the pods that are not among these. Start those that have a node, as their kubelet would."""
+        found = Counter()
+        for pod in self.pods():
+            name, bound = pod["metadata"]["name"], bool(pod["spec"].get("nodeName"))
+            if bound and pod["status"]["phase"] == "Pending":
+                with suppress(ApiError):
+                    path = self.path("pod", name, "status")
+                    self.cluster.request("PATCH", path, RUNNING, content_type=STRATEGIC_PATCH)
+            if pod["metadata"]["uid"] not in settled:
+                found[name.partition("-")[0], bound] += 1
+        return found
+
+    def held_subnets(self):
+        held = {}
+        for claim in self.cluster.request("GET", self.path("claim"))["items"]:
+            if devices := claim["status"].get("allocation", {}).get("devices"):
+                result = devices["results"][0]
+                held[result["pool"], result["device"]] = devices["config"][0]["opaque"]["parameters"][
+                    "subnet"
+                ]
+        return sorted(held.values())
+
+
+@pytest.fixture
+def stage(cluster, tmp_path):
+    made = Stage(cluster, f"what-{os.urandom(3).hex()}", tmp_path)
+    yield made
+    cluster.kubectl("delete", "-n", made.namespace, "deploy,rs,sts,ds,job", "--all", "--wait=false")
+    made.close()
+
+
+def test_a_new_driver_and_all_kinds_of_workloads(stage):
+    taint = {"key": "special", "effect": "NoSchedule"}
+    for name, options in {"a": {}, "b": {"unschedulable": True}, "c": {"taints": [taint]}}.items():
+        stage.publish(stage.node(name, **options), ["eth1"], extractors=None, fenced=False)
+    driver = {
+        "apiVersion": "sharingaffinity.dev/v1alpha1",
+        "kind": "SharingAffinityDriver",
+        "metadata": {"name": stage.driver},
+        "spec": {"sharingAffinity": [SUBNET]},
+    }
+    urgent = {
+        "apiVersion": "scheduling.k8s.io/v1",
+        "kind": "PriorityClass",
+        "metadata": {"name": "urgent"},
+        "value": 7,
+    }
+    manifests = [
+        {**urgent, "preemptionPolicy": "Never"},
+        *stage.templates("blue", "red"),
+        workload("Deployment", "web", "blue", {"priorityClassName": "urgent"}, replicas=3),
+        workload("ReplicaSet", "set", "blue"),
+        workload("Deployment", "off", "blue", replicas=0),
+        workload("StatefulSet", "db", "blue", replicas=2, ordinals={"start": 5}),
+        workload("DaemonSet", "agent", "blue"),
+        workload("Job", "batch", "blue", parallelism=4, completions=2, completionMode="Indexed"),
+        workload("Job", "later", "blue", suspend=True),
+    ]
+    assert stage.predict(*manifests)[0]["devices"] == []
+    predicted = stage.predict(driver, *manifests)
+    # kube-scheduler would take devices until it sees the fence, so the driver is adopted first.
+    stage.declare(SUBNET)
+    rule = f"sharing-affinity-{stage.driver}"
+    eventually("the fence", lambda: rule in stage.cluster.kubectl("get", "devicetaintrules"))
+    assert stage.predict(driver, *manifests) == predicted
+
+    pods, locks, warnings = stage.play(driver, *manifests)
+
+    counts = {"web": 3, "set": 1, "db": 2, "agent": 2, "batch": 2}
+    assert (pods, locks, warnings) == ({(name, True): n for name, n in counts.items()}, ["blue", "blue"], "")
+    nodes = stage.folder / "nodes.yaml"
+    nodes.write_text(stage.cluster.kubectl("get", "nodes", "-o", "yaml"))
+    made = offline.build(read([str(stage.file), str(nodes)]), Options()).every_pod.values()
+    assert sorted(map(likeness, made)) == sorted(likeness(parse_pod(pod)) for pod in stage.pods())
+
+    assert stage.play(driver, *manifests) == ({}, locks, "")
+    assert stage.play(workload("Job", "other", "red"))[0] == {("other", False): 1}
+
+    dump = stage.folder / "dump.yaml"
+    kinds = (
+        "nodes,deploy,rs,sts,ds,job,pods,resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
+    )
+    dump.write_text(stage.cluster.kubectl("get", "-n", stage.namespace, "-o", "yaml", kinds))
+    assert len(offline.build(read([str(dump)]), Options()).every_pod) == len(stage.pods())
+
+
+def likeness(pod):
+    """What a controller gives a pod, without hashes and UIDs."""
+    labels = {key: "" if "hash" in key or "uid" in key else value for key, value in pod.labels.items()}
+    labels.pop("pod-template-generation", None)
+    tolerations = sorted(t.key for t in pod.tolerations if t.effect == "NoSchedule")
+    node = pod.node_affinity.single_node() if pod.node_affinity else ""
+    return sorted(labels.items()), pod.owner.partition("/")[0], pod.priority, pod.preempts, tolerations, node
+
+
+@pytest.mark.parametrize(
+    ("kind", "strategy", "devices", "pods", "locks"),
+    [
+        ("Deployment", {}, 1, {("web", False): 1}, ["blue"]),
+        ("Deployment", {}, 2, {("web", True): 3}, ["red"]),
+        ("Deployment", {"strategy": {"type": "Recreate"}}, 1, {("web", True): 3}, ["red"]),
+        ("StatefulSet", {}, 1, {("web", False): 1}, ["blue"]),
+        ("StatefulSet", {}, 2, {("web", True): 3}, ["red"]),
+    ],
+)
+def test_a_rollout_to_another_subnet(stage, kind, strategy, devices, pods, locks):
+    stage.publish(stage.node("a"), [f"eth{n}" for n in range(devices)])
+    stage.play(*stage.templates("blue", "red"), workload(kind, "web", "blue", replicas=3, **strategy))
+
+    found = stage.play(workload(kind, "web", "red", replicas=3, **strategy))
+
+    assert found[:2] == (pods, locks)
+    assert ("the rollout stops" in found[2]) == (locks == ["blue"])
+
+
+def test_what_apply_keeps(stage):
+    stage.publish(stage.node("a"), ["eth1"])
+    claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": {"name": "one"}}
+    claim["spec"] = stage.claim_spec("blue")
+    shared = {"resourceClaims": [{"name": "nic", "resourceClaimName": "one"}]}
+    picky = workload(
+        "Deployment", "picky", "blue", {"nodeSelector": {"no": "where"}}, strategy={"type": "Recreate"}
+    )
+    stage.play(claim, *stage.templates("blue"), workload("Deployment", "web", "", shared), picky)
+    stage.cluster.kubectl("scale", "-n", stage.namespace, "deploy/web", "--replicas=2")
+    eventually("the replica", lambda: stage.new_pods(set())["web", True] == 2)
+    del picky["spec"]["template"]["spec"]["nodeSelector"]
+
+    # The allocation and the replicas stay. The field that the manifest no longer has goes.
+    assert stage.play(claim, workload("Deployment", "web", "", shared), picky) == (
+        {("picky", True): 1},
+        ["blue"],
+        "",
+    )
+
+    changed = template("blue", stage.claim_spec("red"))
+    pods, locks, warnings = stage.play(changed, workload("Job", "job", "blue"))
+    assert (pods, locks) == ({("job", True): 1}, ["blue"])
+    assert f"ResourceClaimTemplate {stage.namespace}/blue: spec: cannot be changed" in warnings
+
+    none = [
+        workload("Deployment", "web", "", shared, replicas=0),
+        {**picky, "spec": {**picky["spec"], "replicas": 0}},
+    ]
+    assert stage.play(*none, workload("Job", "job", "blue", suspend=True)) == ({}, [], "")
+
+
+def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):
+    stage.publish(stage.node("a"), ["eth1"])
+    caller = stage.caller("viewer", role="sharing-affinity-view")
+
+    content, warnings = stage.predict(*stage.templates("blue"), workload("Job", "job", "blue"), caller=caller)
+
+    assert [pod["node"] for pod in content["pods"] if pod["namespace"] == stage.namespace] == [
+        f"a-{stage.tag}"
+    ]
+    assert "cannot list Nodes" in warnings
+    assert "cannot list jobs.batch" in warnings
+
+
+def test_the_table_has_only_what_the_pending_pods_use_and_the_flag_sets_the_namespace(stage):
+    stage.publish(stage.node("a"))
+    stage.play(*stage.templates("blue", "red"), workload("Job", "old", "blue"))
+    stage.file.write_text(yaml.safe_dump(workload("Job", "new", "red")))
+
+    done = command(
+        stage.cluster.kubeconfig, "-n", stage.namespace, "simulate", "--cluster", "-f", str(stage.file)
+    )
+
+    assert f"{stage.namespace}/new-" in done.stdout
+    assert "subnet=red" in done.stdout
+    assert "old-" not in done.stdout
+    assert "subnet=blue" not in done.stdout
