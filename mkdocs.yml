@@ -38,6 +38,7 @@ nav:
   - Use:
       - Use shared devices: shared-devices.md
       - Where pods land: placement.md
+      - Important pods get a device: preemption.md
       - My pod is pending: pending.md
   - Operate:
       - Install: install.md

@@ -6,7 +6,7 @@ as frozen ones. Nothing changes them.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -105,6 +105,8 @@ class Problem(NamedTuple):
     unsettled: Mapping[DeviceId, float]
     version: KubernetesVersion = DEFAULT_VERSION
     node_features: frozenset[str] = frozenset()
+    closed: Collection[DeviceId] = ()
+    """The devices that are kept for other pods."""
 
     def lacks_feature_for(self, candidate: Candidate) -> bool:
         """Whether the device has skipNodeOperations, and the kubelet does not know this field."""

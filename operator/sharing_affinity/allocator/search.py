@@ -258,7 +258,7 @@ class Search:
 
     def _lock(self, leaf: Leaf, candidate: Candidate) -> KeyMap | None:
         """Lock a device to the keys of the request, and return them. ``None``: the device is refused."""
-        if candidate.id in self._problem.unsettled:
+        if candidate.id in self._problem.unsettled or candidate.id in self._problem.closed:
             return None
         extraction = self._problem.keys[candidate.pool.id, leaf.claim, leaf.name]
         if isinstance(extraction, SliceError | ClaimError):

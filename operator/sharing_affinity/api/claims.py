@@ -129,6 +129,8 @@ class Claim:
     finalizers: tuple[str, ...] = ()
     annotated: bool = False
     """Whether the claim has a record annotation, valid or not."""
+    only_joins: bool = False
+    """The strategy NeverSetLock: the claim gets only devices that are locked to its keys already."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -155,6 +157,7 @@ def parse_claim(raw: object) -> Claim:
         unsupported=spec.unsupported,
         finalizers=tuple(map(shared, metadata.texts("finalizers"))),
         annotated=text is not None,
+        only_joins=metadata.obj("labels").data.get(names.STRATEGY_LABEL) == names.NEVER_SET_LOCK,
     )
 
 

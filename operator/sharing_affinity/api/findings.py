@@ -262,6 +262,32 @@ class Cause(Enum):
         "add one of StorageClass {storage_class}",
         Actor.ADMINISTRATOR,
     )
+    # Preemption of locks. These stand beside the reasons of the nodes.
+    AWAITS_HOLDERS = (
+        "the operator has closed {devices} for this pod, and {holders} holder(s) remain",
+        "wait until they end",
+        Actor.NOBODY,
+    )
+    AWAITS_VICTIMS = (
+        "the operator evicts pods from {devices} for this pod, and {victims} of them remain",
+        "wait until they have ended",
+        Actor.NOBODY,
+    )
+    COULD_CLOSE = (
+        "new pods can keep device {device} locked for ever",
+        "start the operator with --lock-preemption=close, so that the pod gets it after its present holders",
+        Actor.ADMINISTRATOR,
+    )
+    COULD_EVICT = (
+        "{victims} pod(s) of lower priority keep the pod off device {device}",
+        "start the operator with --lock-preemption=evict to evict them",
+        Actor.ADMINISTRATOR,
+    )
+    SHARE_CLOSED = (
+        "no device is closed for the pod, because its namespace has closed its share of the devices",
+        "wait until other pods of the namespace have their devices, or raise the operator's --closed-share",
+        Actor.ADMINISTRATOR,
+    )
     # A device, or all devices of a node.
     NO_KEYS = (
         "claim has no value for sharing affinity key {keys}",
@@ -285,6 +311,11 @@ class Cause(Enum):
         "device has an unknown affinity state (legacy or inconsistent claims hold it)",
         "wait until these claims are gone, or delete their pods; `kubectl sharing-affinity locks` lists them",
         Actor.ADMINISTRATOR,
+    )
+    KEPT_OUT = (
+        "device is closed for a pod that has a higher priority or has waited longer",
+        "wait until that pod has its device, or add devices",
+        Actor.NOBODY,
     )
     LOCKED = (
         "device is locked to other values of sharing affinity key {keys}",

@@ -54,3 +54,6 @@ MAX_RESULTS_PER_CLAIM: Final = 32
 DEFAULT_SCHEDULER: Final = "default-scheduler"
 VIEW_ROLE: Final = "sharing-affinity-view"
 """The ClusterRole that may read all that the commands look at."""
+
+STRATEGY_LABEL: Final = f"{GROUP}/strategy"
+NEVER_SET_LOCK: Final = "NeverSetLock"

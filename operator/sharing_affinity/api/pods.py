@@ -25,7 +25,9 @@ from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.node_features import read_needed
 from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.plans import StoredPlan, read_plan
 from sharing_affinity.api.reader import Fields, Reader, once, shared
+from sharing_affinity.api.reasons import PREEMPTION
 from sharing_affinity.api.refusals import Refusal, read_refusal
 from sharing_affinity.api.resources import Amounts, PodResources, read_resources
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector
@@ -100,6 +102,12 @@ class Pod:
     """The startTime as text, which can be sorted."""
     counts: tuple[PodResources, PodResources] | None = None
     """Only if they differ: the resources as counted before Kubernetes 1.38, and since (`counted_by`)."""
+    controller: str = ""
+    """Kind and name of the controller, of any kind."""
+    ends: bool = False
+    """Whether the pod ends by itself, as that of a Job does."""
+    grace: int = 30
+    plan: StoredPlan | None = None
 
     @property
     def key(self) -> tuple[str, str]:
@@ -115,11 +123,12 @@ def parse_pod(raw: object) -> Pod:
     root = Reader.document_of(raw, "Pod")
     spec, status, metadata = root.obj("spec"), root.obj("status"), root.obj("metadata")
     unsupported: list[str] = []
-    scheduled, refusal = _scheduling(status)
+    scheduled, refusal, plan = _conditions(status)
     labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
     resources, counts, host_ports, features = _read_containers(root)
     node_selector, tolerations = _read_node_rules(spec)
     affinity = _read_affinity(spec, labels)
+    controller, replicates = _controller(metadata)
     return Pod(
         meta=read_meta(root),
         labels=labels,
@@ -152,9 +161,13 @@ def parse_pod(raw: object) -> Pod:
         storage=read_pod_storage(spec),
         features=features,
         scored_requests=resources.scored_bound if node else resources.scored_pending,
-        owner=_owner(metadata),
+        owner=controller if replicates else "",
         started=shared(status.text("startTime")),
         counts=counts,
+        controller=controller,
+        ends=spec.text("restartPolicy") in ("Never", "OnFailure") or spec.has("activeDeadlineSeconds"),
+        grace=spec.integer("terminationGracePeriodSeconds", 30),
+        plan=plan,
     )
 
 
@@ -169,7 +182,7 @@ def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:
 
 _SHARED: Final = (
     "labels", "requests", "scored_requests", "features", "tolerations", "node_selector", "node_affinity",
-    "pod_affinity", "pod_anti_affinity", "spread", "preferences", "owner", "started",
+    "pod_affinity", "pod_anti_affinity", "spread", "preferences", "owner", "started", "controller",
 )  # fmt: skip
 
 
@@ -260,14 +273,17 @@ def _affinity(part: Reader) -> _Affinity:
     )
 
 
-def _scheduling(status: Reader) -> tuple[bool, Refusal | None]:
+def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None]:
+    scheduled, refusal, plan = False, None, None
     for condition in status.each("conditions"):
-        if condition.text("type") == "PodScheduled":
-            if condition.text("status") == "True":
-                return True, None
-            message = condition.text("message")
-            return False, read_refusal(message) if message else None
-    return False, None
+        kind = condition.data.get("type")
+        if kind == "PodScheduled":
+            scheduled = condition.text("status") == "True"
+            message = "" if scheduled else condition.text("message")
+            refusal = read_refusal(message) if message else None
+        elif kind == PREEMPTION:
+            plan = read_plan(condition)
+    return scheduled, refusal, plan
 
 
 def _pod_group(spec: Reader) -> str:
@@ -308,8 +324,10 @@ def _sidecars(spec: Reader) -> list[Reader]:
     return [r for r in spec.each("initContainers") if r.text("restartPolicy") == "Always"]
 
 
-def _owner(metadata: Reader) -> str:
+def _controller(metadata: Reader) -> tuple[str, bool]:
+    """Kind and name of the controller, and whether kube-scheduler spreads its pods."""
     for owner in metadata.each("ownerReferences"):
-        if owner.flag("controller") and (owner.text("apiVersion"), owner.text("kind")) in _REPLICATING:
-            return shared(f"{owner.text('kind')}/{owner.text('name')}")
-    return ""
+        if owner.flag("controller"):
+            kind = owner.text("kind")
+            return shared(f"{kind}/{owner.text('name')}"), (owner.text("apiVersion"), kind) in _REPLICATING
+    return "", False

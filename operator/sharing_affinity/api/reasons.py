@@ -33,6 +33,8 @@ OTHERS_AFFECTED: Final = "OthersAffected"
 """Condition of a SharingAffinityDriver: what the fence changes for workloads that exist."""
 CLAIMS_ALLOCATED: Final = "sharingaffinity.dev/ClaimsAllocated"
 """Condition of a Pod, present while it is False. Reasons: :data:`POD_CONDITION_REASONS`."""
+PREEMPTION: Final = "sharingaffinity.dev/Preemption"
+"""Condition of a Pod for which devices are closed. Reasons: :class:`PlanReason`."""
 
 
 class Reason(StrEnum):
@@ -60,6 +62,20 @@ class NoticeReason(StrEnum):
     """On a pod: its claim is allocated for another node."""
     MIXED_KEYS = "MixedKeys"
     """On a pod: its device also has holders with other keys."""
+    EVICTED = "EvictedFromDevice"
+    """On a pod: it was evicted for a pod of higher priority."""
+    EVICTION_REFUSED = "EvictionRefused"
+    """On a pod: its victims could not be evicted in time."""
+    REOPENED = "DeviceReopened"
+    """On a pod: the holders of its closed device do not leave."""
+
+
+class PlanReason(StrEnum):
+    """Reasons of the condition Preemption."""
+
+    CLOSING = "DevicesClosed"
+    EVICTING = "EvictingHolders"
+    EVICTED = "EvictedBefore"
 
 
 class PoolState(StrEnum):
@@ -128,6 +144,9 @@ EVENT_REASONS: Final = (
     NoticeReason.FENCE_BREACHED,
     NoticeReason.MISPLACED,
     NoticeReason.MIXED_KEYS,
+    NoticeReason.EVICTED,
+    NoticeReason.EVICTION_REFUSED,
+    NoticeReason.REOPENED,
 )
 SLICE_CONDITIONS: Final = (ACCEPTED, JOINED, EXTRACTORS_HEALTHY)
 """The operator's conditions of a SharingAffinitySlice. Others belong to the driver."""
@@ -155,4 +174,5 @@ CONDITION_REASONS: Final = {
         DriverReason.NOT_CHECKED,
     ),
     CLAIMS_ALLOCATED: POD_CONDITION_REASONS,
+    PREEMPTION: tuple(PlanReason),
 }

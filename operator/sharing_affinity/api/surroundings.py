@@ -30,6 +30,8 @@ class DisruptionBudget:
     selector: LabelSelector
     allowed: int
     disrupted: frozenset[str]
+    selects_all: bool = False
+    """The selector is empty, and not absent. For the Eviction API, that is every pod of the namespace."""
 
 
 def parse_namespace(raw: object) -> Namespace:
@@ -45,10 +47,12 @@ def parse_service(raw: object) -> Service:
 
 def parse_disruption_budget(raw: object) -> DisruptionBudget:
     root = Reader.document_of(raw, "PodDisruptionBudget")
-    status = root.obj("status")
+    status, given = root.obj("status"), root.obj("spec").data.get("selector") is not None
+    selector = read_label_selector(root.obj("spec").obj("selector"))
     return DisruptionBudget(
         read_meta(root),
-        read_label_selector(root.obj("spec").obj("selector")),
+        selector,
         status.integer("disruptionsAllowed"),
         frozenset(status.obj("disruptedPods").data),
+        given and not selector.requirements,
     )

@@ -93,7 +93,7 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
     )
     parser.add_argument(
         "--clean-reserve",
-        type=_share,
+        type=share,
         metavar="SHARE",
         help="spread replicas by default only while this share of the matching devices stays clean, "
         "from 0 to 1 (default: 0.5)",
@@ -109,7 +109,7 @@ def scoring_options(args: argparse.Namespace) -> dict[str, Any]:
     return given
 
 
-def _share(text: str) -> float:
+def share(text: str) -> float:
     if not re.fullmatch(r"\d*\.?\d+", text) or float(text) > 1:
         raise argparse.ArgumentTypeError(f"must be a number from 0 to 1, such as 0.25, not {text!r}")
     return float(text)

@@ -18,7 +18,7 @@ IN_POD_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``run``. Defaults are those of `runtime.settings.Settings`."""
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli import _arguments, _preemption
     from sharing_affinity.cli._arguments import positive_duration
 
     parser = subparsers.add_parser(
@@ -37,7 +37,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         type=_arguments.truth,
         default=True,
         metavar="BOOL",
-        help="set condition sharingaffinity.dev/ClaimsAllocated on pods that wait (default: true)",
+        help="set conditions on pods that wait: the reason, and the closed devices (default: true)",
     )
 
     add = parser.add_argument_group("leader election").add_argument
@@ -114,6 +114,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "avoid a node for this long after kube-scheduler deallocated the claim there; doubles each time",
     )
 
+    group = parser.add_argument_group("preemption of locks")
+    _preemption.add_mode(group)
+    _preemption.add_times(group)
+
 
 def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
     """Add the flags of both operator and webhook. ``kept`` are their objects in the namespace."""
@@ -175,18 +179,26 @@ def address(text: str) -> str:
 def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
     from sharing_affinity.api.gates import parse_gates
+    from sharing_affinity.cli import _preemption
     from sharing_affinity.cli._arguments import scoring_options
     from sharing_affinity.engine import Options
     from sharing_affinity.runtime.leader.lease import Timing
     from sharing_affinity.runtime.process import logs, memory
     from sharing_affinity.runtime.settings import Settings
 
+    if args.lock_preemption == "evict" and not args.pod_conditions:
+        raise CommandError(
+            "--lock-preemption=evict needs --pod-conditions=true: a condition of the waiting pod stores the "
+            "plan, so that the next leader does not evict again"
+        )
     try:
         gates: dict[str, Any] = parse_gates(args.feature_gates)
         settings = Settings(
             engine=Options(
                 **gates,
                 **scoring_options(args),
+                **_preemption.options(args),
+                store_plans=args.pod_conditions,
                 scheduler_names=frozenset(filter(None, args.scheduler_names.split(","))),
                 rule_fences=args.rule_fences,
                 fence_settle=args.fence_settle,

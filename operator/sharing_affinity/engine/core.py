@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
-from typing import Any
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, TypeGuard
 
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import BadObject, Claim, DeviceClass, KubernetesVersion, Record
@@ -20,11 +22,15 @@ from sharing_affinity.engine.gangs import Gangs, depends_on_gang
 from sharing_affinity.engine.hints import evaluated
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
+from sharing_affinity.engine.preemption.admission import Admission
+from sharing_affinity.engine.preemption.supervisor import Supervisor
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.reports import lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,
@@ -40,8 +46,10 @@ from sharing_affinity.engine.types import (
     PodKey,
     PoolId,
     PoolLocks,
+    Preempting,
     Reason,
     Release,
+    Review,
     SliceStatus,
     Unplaced,
 )
@@ -53,6 +61,10 @@ def _once() -> Callable[[], bool]:
     """Return a function that is true for the first call only."""
     answers = iter((True,))
     return lambda: next(answers, False)
+
+
+def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
+    return isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE and decision.finding is None
 
 
 class Engine:
@@ -74,6 +86,8 @@ class Engine:
         self._decider = Placer(self._state)
         self._gangs = Gangs(self._state, self._decider)
         self._follow_ups = FollowUps(self._state)
+        self._admission = Admission(self._state, self._decider)
+        self._supervisor = Supervisor(self._state, self._admission)
         self._pools: set[PoolId] = set()
         self._slices: set[str] = set()
         self._problems: list[BadObject] = []
@@ -160,12 +174,19 @@ class Engine:
 
     def _take_turn(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> Decided:
         pending, pod = self._state.pending, turn.pod
-        like = likeness(self._state, pod)
+        like = self._likeness(pod)
         standing = pending.standing(like)
         if standing is not None and standing.answer is not None:
             # An equal pod was refused, and no event since then could help.
             return self._decided(turn, standing.answer, pending.park(pod, standing, now))
         return self._end_turn(turn, self.decide(pod, now, new_uuid), like, now)
+
+    def _likeness(self, key: PodKey) -> Hashable:
+        plans = self._state.plans
+        if not plans.enabled:
+            return likeness(self._state, key)
+        # Closed devices are open to their waiter and to replacements.
+        return key if key in plans.by_pod else (likeness(self._state, key), service_of(self._state.pods[key]))
 
     def _take_gang_turn(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
         state, pod = self._state, self._state.pods[turn.pod]
@@ -208,9 +229,11 @@ class Engine:
             if decision.finding == Cause.EARLIER_BINDS():
                 passing, shared = False, True
             hints = decision.hints | lasting
-            parking = Parking(
-                like if shared else pod, hints, decision, decision.retry_at, patient=not passing
-            )
+            retry_at = decision.retry_at
+            if self._state.plans.enabled and _found_no_node(decision):
+                self._admission.offer(self._state.pods[pod])
+                retry_at = min(filter(None, (retry_at, self._admission.next_rest_end(now))), default=None)
+            parking = Parking(like if shared else pod, hints, decision, retry_at, patient=not passing)
         return self._decided(turn, decision, pending.park(pod, parking, now))
 
     def _decided(self, turn: Turn, decision: Decision, pods: Iterable[PodKey]) -> Decided:
@@ -225,6 +248,7 @@ class Engine:
         while True:
             while self.extract(1000):
                 pass
+            self.plan(now)
             decided = self.work(now, new_uuid, _once())
             if not decided:
                 self._state.pending.hurry()
@@ -277,11 +301,40 @@ class Engine:
             return plan.refusal or plan.members.get(pod, decision)
         if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
             return guarded(decision)
+        if pod in self._state.plans.by_pod and _found_no_node(decision):
+            return replace(decision, outlook=self._supervisor.outlook(self._state.plans.by_pod[pod]))
         return decision
 
     def explain(self, pod: PodKey, now: float) -> Decision:
-        """As :meth:`decide`, but the diagnosis covers every node in detail."""
-        return self._decide(pod, now, lambda: "", detail=1 << 30)
+        """As :meth:`decide`, but the diagnosis covers every node in detail, and there may be advice."""
+        decision = self._decide(pod, now, lambda: "", detail=1 << 30)
+        if _found_no_node(decision):
+            with suppress(NotReady):
+                return replace(decision, advice=self._admission.attempt(pod, now, self._admission.advice))
+        return decision
+
+    def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
+        """Close devices for refused pods, until none is left or ``more()`` is false."""
+        while self._admission.busy and more() and (changes := self._admission.step(now)) is not None:
+            self._note(changes)
+
+    def review_plans(self, now: float) -> Review:
+        """End the plans that have failed, and find the requests that the others need."""
+        review, changes = self._supervisor.review(now)
+        self._note(changes)
+        return review
+
+    def expects_plans(self) -> bool:
+        """Whether :meth:`plan` and :meth:`review_plans` have to be called soon, also if nothing changes."""
+        return self._admission.busy or self._supervisor.busy
+
+    def resume_plans(self, now: float) -> None:
+        """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""
+        self._note(self._state.plans.take_over(now))
+
+    def plans(self) -> tuple[Preempting, ...]:
+        """The pods for which devices are closed, by namespace and name."""
+        return tuple(self._supervisor.describe(plan) for _, plan in sorted(self._state.plans.by_pod.items()))
 
     def claim_keys(self, pod: PodKey) -> tuple[RequestKeys, ...]:
         """The affinity keys of a pending pod's claims. Call after :meth:`explain`."""

@@ -9,12 +9,13 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.findings import Finding, fold
 from sharing_affinity.api.keys import KeyMap
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
+from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.reasons import Reason as Reason
 from sharing_affinity.api.record import Record
@@ -24,6 +25,14 @@ from sharing_affinity.pools import PoolId as PoolId
 
 PodKey = tuple[str, str]
 """Namespace and name of a pod."""
+
+
+class LockPreemption(StrEnum):
+    """What the operator does for a pod that waits for a lock. Each value includes those before."""
+
+    OFF = "off"
+    CLOSE = "close"
+    EVICT = "evict"
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +75,17 @@ class Options:
     """Give every placement its `Placed.ranking`. This searches all nodes."""
     kubernetes_version: KubernetesVersion = DEFAULT_VERSION
     """Allocate as the kube-scheduler of this version does."""
+    lock_preemption: LockPreemption = LockPreemption.OFF
+    close_after: float = 60.0
+    """Seconds until a closed device also keeps out younger pods of the waiter's priority."""
+    reopen_after: float = 300.0
+    """Seconds until a closed device opens again if no holder leaves."""
+    eviction_deadline: float = 120.0
+    """Seconds for which refused evictions are repeated."""
+    closed_share: float = 0.25
+    """The share of a driver's devices that the pods of one namespace may close."""
+    store_plans: bool = True
+    """Keep plans in a condition of their pods. Off: they end with the leader, and none evicts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,6 +266,10 @@ class Unplaced:
     """The claim that has to be changed, if any."""
     hints: Hints = frozenset()
     """What may change the answer, in addition to :meth:`ClusterState.lasting_hints`."""
+    outlook: Finding | None = None
+    """What preemption of locks does for the pod."""
+    advice: Finding | None = None
+    """Only from :meth:`Engine.explain`: the setting of the operator that would help."""
 
     @property
     def message(self) -> str:
@@ -253,7 +277,9 @@ class Unplaced:
         if self.finding is not None:
             return self.finding.sentence
         if self.reason is Reason.NO_NODE:
-            return fold(self.diagnosis.total_nodes, self.diagnosis.counts())
+            nodes = fold(self.diagnosis.total_nodes, self.diagnosis.counts())
+            # First, because long messages are cut.
+            return f"{self.outlook}. {nodes}" if self.outlook is not None else nodes
         return ""
 
 
@@ -332,6 +358,70 @@ class FollowUp:
     cleared: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class StorePlan:
+    """Write a pod's plan into its condition, if the pod has this resourceVersion. None removes it."""
+
+    pod: PodKey
+    resource_version: str
+    plan: StoredPlan | None
+
+
+class Victim(NamedTuple):
+    namespace: str
+    name: str
+    uid: str
+
+
+@dataclass(frozen=True, slots=True)
+class Evict:
+    """Evict the victims of a pod, in this order."""
+
+    pod: PodKey
+    victims: tuple[Victim, ...]
+
+
+PlanOrder = StorePlan | Evict
+
+
+class Ending(StrEnum):
+    """Why a plan ends before its pod is bound."""
+
+    UNFIT = "unfit"
+    """The pod would no longer get the devices."""
+    OUTRANKED = "outranked"
+    """A pod of higher priority has joined."""
+    STALLED = "stalled"
+    """The holders do not leave."""
+    REFUSED = "refused"
+    """The victims could not be evicted in time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Review:
+    """The requests that are due, and what has happened since the last review."""
+
+    orders: tuple[PlanOrder, ...] = ()
+    closings: int = 0
+    endings: tuple[Ending, ...] = ()
+    closed: int = 0
+    """The number of devices that are closed now."""
+
+
+@dataclass(frozen=True, slots=True)
+class Preempting:
+    """A pod's plan for people. ``holders`` are the claims of other pods on its devices, and ``victims`` those
+    pods to evict that are still there."""
+
+    pod: PodKey
+    node: str
+    devices: tuple[tuple[str, str, str], ...]
+    since: float
+    holders: int
+    evicts: bool
+    victims: tuple[PodKey, ...]
+
+
 class DeviceState(StrEnum):
     CLEAN = "Clean"
     LOCKED = "Locked"
@@ -369,6 +459,7 @@ class DeviceLock:
     holders: tuple[Holder, ...]
     capacity: tuple[tuple[str, str, str], ...]
     reason: str = ""
+    closed_for: PodKey | None = None
 
 
 @dataclass(frozen=True, slots=True)

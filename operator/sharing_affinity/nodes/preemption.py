@@ -60,6 +60,11 @@ def victims_of(
     return Victims(tuple(other for other in lower if other.key in evicted), len(protected & evicted.keys()))
 
 
+def ranked(pods: Iterable[Pod]) -> Victims:
+    """Victims that exceed no budget, in the order that `Victims.harm` needs."""
+    return Victims(tuple(sorted(pods, key=_importance)), 0)
+
+
 def _importance(pod: Pod) -> tuple[int, bool, str, PodKey]:
     """A sort key: higher priority first, then an earlier start."""
     return -pod.priority, not pod.started, pod.started, pod.key

@@ -37,10 +37,11 @@ from sharing_affinity.engine import (
     Placed,
     Release,
 )
-from sharing_affinity.engine.types import FollowUp
+from sharing_affinity.engine.types import FollowUp, Review
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
 from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
+from sharing_affinity.runtime.plan_turns import PlanTurns
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -107,6 +108,7 @@ class _Result:
     search: float = 0.0
     """The seconds that it took to find the releases."""
     follow_ups: tuple[FollowUp, ...] = ()
+    review: Review | None = None
     notices: tuple[Notice, ...] = ()
     withdrawn: tuple[str, ...] = ()
     changes: Changes = field(default_factory=Changes)
@@ -158,6 +160,7 @@ class Controller:
         self._released_at = self._search = 0.0
         self._follow_at = 0.0
         """When to search for follow-ups next. Only the engine's thread uses this."""
+        self._plan_turns = PlanTurns()
         self.reporting = Reporting(recorder, conditions, views, metrics, clock=clock, new_uuid=new_uuid)
         self.lost_writes = LostWrites(writer, self.ask, self._may_decide, clock)
         self.writes = ClaimWrites(
@@ -375,12 +378,13 @@ class Controller:
                 began = time.perf_counter()
                 result.follow_ups = engine.follow_ups(now)
                 self._follow_at = now + max(FOLLOW_UPS, (time.perf_counter() - began) / RELEASES_SHARE)
+            result.review = self._plan_turns.take(engine, now)
             result.remaining = engine.extract(0)
         if orders.shown is not None:
             result.shown = orders.shown.look_up(engine, time.perf_counter() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
         result.withdrawn = engine.withdrawn()
-        result.next_at = engine.next_at()
+        result.next_at = min(engine.next_at(), self._plan_turns.next_at)
         if engine.expects_follow_ups():
             result.next_at = min(result.next_at, self._follow_at)
         return result
@@ -435,6 +439,10 @@ class Controller:
             self.writes.release(release)
         for order in result.follow_ups if may_write else ():
             self.writes.follow_up(order)
+        if result.review is not None:
+            self._metrics.show_review(result.review)
+            for request in result.review.orders if may_write else ():
+                self.writes.plan_order(request)
 
     def _forget(self, placed: Placed) -> None:
         def forget(engine: Engine) -> None:

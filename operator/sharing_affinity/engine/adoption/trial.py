@@ -12,7 +12,7 @@ from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine.core import Engine
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.state.device_index import NotReady, Signature, signature
-from sharing_affinity.engine.types import Decision, Gone, Placed, Reason
+from sharing_affinity.engine.types import Decision, Gone, LockPreemption, Placed, Reason
 
 _NOW: Final = 0.0
 ANY_POD: Final = parse_pod(
@@ -41,7 +41,15 @@ class Trial(Engine):
     """Starts with the nodes, classes and pools of a cluster, and without claims and pods."""
 
     def __init__(self, inventory: Inventory, drivers: Collection[str], more: Callable[[], bool]) -> None:
-        super().__init__(replace(inventory.options, fence_settle=0.0, bind_wait=0.0, ranked=False))
+        super().__init__(
+            replace(
+                inventory.options,
+                fence_settle=0.0,
+                bind_wait=0.0,
+                ranked=False,
+                lock_preemption=LockPreemption.OFF,
+            )
+        )
         self.state, self._drivers, self._more = self._state, drivers, more
         self._reach: dict[Signature, Reach] = {}
         self._serial = count()
@@ -97,7 +105,9 @@ class Trial(Engine):
             name = claim.meta.name
             if entry.generated or (namespace, name) not in self.state.claims:
                 name = f"{name}-{tag}-{index}" if keep and entry.generated else name
-                meta = replace(claim.meta, namespace=namespace, name=name, uid=f"{tag}-{index}", deleting=False)
+                meta = replace(
+                    claim.meta, namespace=namespace, name=name, uid=f"{tag}-{index}", deleting=False
+                )
                 bare = replace(claim, owner_pod="", allocation=None, reserved_for=(), record=None)
                 new.append(replace(bare, meta=meta, annotated=False))
                 self.take("ResourceClaim", new[-1])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Iterable
 from typing import Final
 
 from sharing_affinity.allocator import NodeError, Search, Solution
@@ -14,6 +14,7 @@ from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import NodeVerdict
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Demand, Load, Neighbours
 from sharing_affinity.nodes.fit import shortage
 from sharing_affinity.nodes.preemption import Victims, victims_of
@@ -47,6 +48,10 @@ class Attempt:
         self.volumes_refused = False
         self.ordinary: dict[str, Solution] = {}
         """By node, what kube-scheduler would allocate for the pod's other claims."""
+        self.is_closed: Callable[[DeviceId], object] | None = None
+        """Whether a device is kept for another pod."""
+        if state.plans.by_device:
+            self.is_closed = lambda device: state.plans.keeping_out(pod, device, now)
 
     def fits(self, node: Node) -> bool:
         """Whether the pod can run on a node now, devices aside."""
@@ -66,6 +71,14 @@ class Attempt:
                 self.crowded[node.name] = node
         self.verdicts[node.name] = NodeVerdict(node.name, reason)
         return False
+
+    def fits_without(self, node: Node, pods: Iterable[Pod]) -> bool:
+        """As :meth:`fits`, once these pods are gone."""
+        if not self.fits(node) and node.name not in self.crowded:
+            return False
+        load = self.state.usage.load(node.name)
+        here = [pod for pod in pods if pod.key in load.pods]
+        return self._conflict(node, load.without(pod.key for pod in here), here) is None
 
     def _conflict(self, node: Node, load: Load, evicted: Collection[Pod] = ()) -> Finding | None:
         if self.neighbours.matter and (reason := self.neighbours.reason(node, evicted)) is not None:
@@ -100,7 +113,9 @@ class Attempt:
             if self.pod_claims.others:
                 self._search_ordinary(node)
             steps = min(self._steps, MAX_STEPS)
-            problem = affinity_problem(state, self.reader, self.pod_claims, node, self.now, steps)
+            problem = affinity_problem(
+                state, self.reader, self.pod_claims, node, self.now, steps, self.is_closed
+            )
             search = Search(problem, state.ledger)
             try:
                 solution = search.run()

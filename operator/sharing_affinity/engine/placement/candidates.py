@@ -6,7 +6,7 @@ that cannot be judged makes the node unsuitable.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -18,6 +18,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.lenient import lenient_device
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import PoolState, for_scheduler
 
 _ONLY_WITHHELD: Final = (
@@ -30,7 +31,13 @@ _ONLY_WITHHELD: Final = (
 
 
 def affinity_problem(
-    state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, node: Node, now: float, max_steps: int
+    state: ClusterState,
+    reader: ClaimReader,
+    pod_claims: PodClaims,
+    node: Node,
+    now: float,
+    max_steps: int,
+    is_closed: Callable[[DeviceId], object] | None = None,
 ) -> Problem:
     """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged."""
     node_pools = state.pool_cache.node_pools(node)
@@ -52,6 +59,7 @@ def affinity_problem(
         {c.id: at for leaf in doubtful for c in leaf.candidates if (at := settles_at(c.id)) > now},
         state.options.kubernetes_version,
         node.features,
+        {c.id for leaf in holding for c in leaf.candidates if is_closed(c.id)} if is_closed else (),
     )
 
 

@@ -111,4 +111,6 @@ def _affinity_reason(
         return Cause.LOCKED(keys=differing, values=f"claim has {render(extraction.keys)}")
     if candidate.id in problem.unsettled:
         return Cause.TAINTED_LATELY()
+    if candidate.id in problem.closed and (plan := state.plans.by_device.get(candidate.id)) is not None:
+        return Cause.KEPT_OUT(values=f"pod {'/'.join(plan.waiter.key)} waits for it")
     return None

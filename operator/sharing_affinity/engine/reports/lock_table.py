@@ -109,6 +109,7 @@ def _device(
         holders=holders,
         capacity=_capacity(occupancy, totals),
         reason=reason,
+        closed_for=plan.waiter.key if (plan := cluster.plans.by_device.get(device)) else None,
     )
 
 

@@ -42,6 +42,7 @@ from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.nodes import NodeTracker
+from sharing_affinity.engine.state.plans import Plans
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.pool_cache import PoolCache
 from sharing_affinity.engine.state.pools import PoolTracker
@@ -49,7 +50,7 @@ from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.state.storage import StorageTracker
 from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
-from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options
+from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey
 
 
 class ClusterState:
@@ -122,6 +123,9 @@ class ClusterState:
         self.rederive_steps = self._claims.rederive_steps
         self.without = self._claims.without
 
+        self.is_served = self._pods.is_served
+        self.plans = Plans(options, self.ledger, self.is_served, self.notices)
+
         self.storage = StorageTracker(self.nodes, self.usage)
         self.volumes, self.volume_claims = self.storage.volumes, self.storage.claims
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
@@ -139,7 +143,7 @@ class ClusterState:
                 parse_affinity_driver, pools.apply_driver, _by_name(pools.remove_driver)
             ),
             "ResourceClaim": Route(parse_claim, self._claims.apply, self._claims.remove),
-            "Pod": Route(parse_pod, self._apply_pod, self._pods.remove),
+            "Pod": Route(parse_pod, self._apply_pod, self._remove_pod),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
             **self.storage.routes,
             **self.surroundings.routes,
@@ -181,7 +185,13 @@ class ClusterState:
         return changes
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
-        return self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
+        before = self.pods.get(pod.key)
+        changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
+        return changes | self.plans.follow(before, self.pods[pod.key], now)
+
+    def _remove_pod(self, key: PodKey, now: float) -> Changes:
+        before = self.pods.get(key)
+        return self._pods.remove(key, now) | self.plans.follow(before, None, now)
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:
         """Remove an invalid object from the state, so that no decision uses its outdated content.

@@ -328,13 +328,15 @@ class PodTracker:
     def pinned_if_whole(self, key: PodKey) -> str:
         """As :meth:`pinned_node`, if all claims of the pod are allocated."""
         pod = self.pods.get(key)
-        if pod is None or not pod.claims:
-            return ""
+        return self.pinned_node(pod) if pod is not None and self.is_served(pod) else ""
+
+    def is_served(self, pod: Pod) -> bool:
+        """Whether all claims of a pod are allocated."""
         for entry in pod.claims:
-            claim = self._claims.get((key[0], entry.claim))
+            claim = self._claims.get((pod.meta.namespace, entry.claim))
             if not entry.not_needed and (claim is None or self._assumptions.allocation_of(claim) is None):
-                return ""
-        return self.pinned_node(pod)
+                return False
+        return True
 
 
 def _lives(pod: Pod, claim: Claim) -> bool:
@@ -356,7 +358,9 @@ def _discard(pods: dict[ClaimKey, set[PodKey]], claim: ClaimKey, pod: PodKey) ->
 
 def _same_request(before: Pod, after: Pod) -> bool:
     """Whether nothing changed that a decision depends on. Conditions and annotations do not count."""
-    same = replace(after, meta=before.meta, scheduled=before.scheduled, refusal=before.refusal)
+    same = replace(
+        after, meta=before.meta, scheduled=before.scheduled, refusal=before.refusal, plan=before.plan
+    )
     return before.meta.deleting == after.meta.deleting and before == same
 
 

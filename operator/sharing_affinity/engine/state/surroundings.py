@@ -52,13 +52,35 @@ class Selecting(Generic[T]):
         return Changes()
 
 
+class Budgets(Selecting[DisruptionBudget]):
+    def __init__(self) -> None:
+        super().__init__()
+        self._whole: dict[str, dict[str, DisruptionBudget]] = {}
+        """The budgets that select all pods, by namespace and name."""
+
+    def guarding(self, pod: Pod) -> list[DisruptionBudget]:
+        """The budgets that the Eviction API applies to a pod."""
+        return [*self.of(pod), *self._whole.get(pod.meta.namespace, {}).values()]
+
+    def apply(self, view: DisruptionBudget, now: float) -> Changes:
+        changes = super().apply(view, now)
+        if view.selects_all:
+            self._whole.setdefault(view.meta.namespace, {})[view.meta.name] = view
+        return changes
+
+    def remove(self, key: tuple[str, str], now: float) -> Changes:
+        if self._whole.get(key[0], {}).pop(key[1], None) and not self._whole[key[0]]:
+            del self._whole[key[0]]
+        return super().remove(key, now)
+
+
 class SurroundingsTracker:
     """Applies the events of these kinds, and keeps the census in step with pods and nodes."""
 
     def __init__(self, nodes: NodeTracker, usage: Usage) -> None:
         self._namespaces: dict[str, Mapping[str, str]] = {}
         self.services: Selecting[Service] = Selecting()
-        self.budgets: Selecting[DisruptionBudget] = Selecting()
+        self.budgets = Budgets()
         self.shunned = nodes.shunned
         self.census = Census(usage, nodes.nodes, self._namespaces)
         usage.followers.append(self.census.pod_counted)

@@ -18,6 +18,7 @@ from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.keys import cut
 from sharing_affinity.api.reader import Reader, parse_time
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.kinds import LEASES
@@ -60,6 +61,9 @@ def encode(
         "packing": options.packing,
         "cleanReserve": options.clean_reserve,
         "mostAllocated": options.most_allocated,
+        "lockPreemption": options.lock_preemption,
+        "closeAfterSeconds": options.close_after,
+        "closedShare": options.closed_share,
     }
     return {ANNOTATION: json.dumps(report)}
 
@@ -86,6 +90,13 @@ def decode(raw: Mapping[str, Any]) -> Leader:
                 packing=report.flag("packing"),
                 clean_reserve=float(report.data["cleanReserve"]),
                 most_allocated=report.flag("mostAllocated"),
+            )
+        if report.has("lockPreemption"):
+            options = replace(
+                options,
+                lock_preemption=LockPreemption(report.text("lockPreemption")),
+                close_after=float(report.data["closeAfterSeconds"]),
+                closed_share=float(report.data["closedShare"]),
             )
         obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
         return Leader(holder, False, report.text("version"), options, obstacles, missing)

@@ -12,6 +12,7 @@ allocated since.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Sequence
 from typing import Protocol
 
@@ -93,5 +94,6 @@ class TakeOver:
 
 
 def _begin(engine: Engine) -> tuple[tuple[tuple[str, str], ...], int]:
+    engine.resume_plans(time.time())
     engine.renew()
     return engine.affinity_pools(), len(engine.unsettled())

@@ -27,8 +27,8 @@ from sharing_affinity.runtime.process.pacing import Pacer
 
 CONTROLLER: Final = "sharingaffinity.dev/operator"
 NOTE_LIMIT: Final = 1000
-_URGENT: Final = NoticeReason.MIXED_KEYS
-"""Events with this reason are written first, however many others wait."""
+_URGENT: Final = (NoticeReason.MIXED_KEYS, NoticeReason.EVICTED, NoticeReason.EVICTION_REFUSED)
+"""Events with these reasons are written first, however many others wait."""
 _VERSIONS: Final = {kind.kind: kind.group_version for kind in FEEDS}
 
 log = structlog.get_logger("events")
@@ -119,12 +119,12 @@ class Recorder:
         waiting = self._queue.get((about, reason))
         if waiting is not None and waiting.note != note:
             self._forget(waiting)
-        elif waiting is None and len(self._queue) >= self._longest and reason != _URGENT:
+        elif waiting is None and len(self._queue) >= self._longest and reason not in _URGENT:
             self._dropped()
             return False
         kind = "Warning" if warning else "Normal"
         self._queue[about, reason] = _Event(about, reason, note, kind, decision, self._wall())
-        if reason == _URGENT:
+        if reason in _URGENT:
             self._queue.move_to_end((about, reason), last=False)
         self._rest.clear()
         self._work.set()

@@ -12,6 +12,7 @@ import prometheus_client
 from prometheus_client import CollectorRegistry, Gauge, Histogram, ProcessCollector
 
 from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Reason
+from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.runtime.kube.kinds import FEEDS
 from sharing_affinity.runtime.kube.outcome import Outcome
 
@@ -51,6 +52,14 @@ class Metrics:
         )
         self.mixed_devices = self._gauge(
             "mixed_devices", "Devices that claims with different keys share (expected: 0)."
+        )
+        self.closed_devices = self._gauge("closed_devices", "Devices that are closed for a waiting pod.")
+        self.closings = self._counter("closings", "Devices that were closed for a waiting pod.")
+        self.reopenings = self._counter(
+            "reopenings", "Plans that ended before their pod got its devices, by reason.", "reason"
+        )
+        self.evictions = self._counter(
+            "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"
         )
         # The operator itself.
         self.leader = self._gauge("leader", "1 if this replica is the leader.")
@@ -105,6 +114,10 @@ class Metrics:
         for outcome in Outcome:
             self.writes.labels(outcome.value)
             self.releases.labels(outcome.value)
+        for ending in Ending:
+            self.reopenings.labels(ending.value)
+        for answer in ("evicted", "refused", "failed"):
+            self.evictions.labels(answer)
         for kind in FEEDS:
             self.refused_objects.labels(kind.kind)
         self.show_parked(Counter())
@@ -138,10 +151,22 @@ class Metrics:
         for reason in Reason:
             self.parked_pods.labels(reason.value).set(numbers[reason])
 
+    def show_review(self, review: Review) -> None:
+        """Count what has happened to the plans of waiting pods."""
+        self.closed_devices.set(review.closed)
+        self.closings.inc(review.closings)
+        for ending in review.endings:
+            self.reopenings.labels(ending.value).inc()
+
     def step_down(self) -> None:
         """Reset the metrics that only the leader knows."""
         self.leader.set(0)
         self._locks.clear()
-        for gauge in (self.locked_devices, self.unreconstructable_devices, self.pending_pods):
+        for gauge in (
+            self.locked_devices,
+            self.unreconstructable_devices,
+            self.pending_pods,
+            self.closed_devices,
+        ):
             gauge.set(0)
         self.show_parked(Counter())

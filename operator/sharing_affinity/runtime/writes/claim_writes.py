@@ -1,4 +1,4 @@
-"""The writes that are in progress: allocations, follow-ups and releases.
+"""The writes that are in progress: allocations, follow-ups, releases and the requests of plans.
 
 Each placement has its own task. The task waits for the allocations that the placement relies on, lets the
 writer write the claims, and reports to the engine how each write ended. The engine counts a device as held
@@ -19,10 +19,11 @@ import structlog
 
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import ClaimWrite, Engine, Placed, Release
-from sharing_affinity.engine.types import FollowUp
+from sharing_affinity.engine.types import FollowUp, PlanOrder
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Reporting
+from sharing_affinity.runtime.writes import plan_orders
 from sharing_affinity.runtime.writes.follow_ups import follow_up
 from sharing_affinity.runtime.writes.lost_writes import Ask, LostWrites
 from sharing_affinity.runtime.writes.writer import Result, Writer
@@ -89,6 +90,14 @@ class ClaimWrites:
             self._following.add(order.uid)
             task = self._start(follow_up(order, self._writer, self._ask))
             task.add_done_callback(lambda _: self._following.discard(order.uid))
+
+    def plan_order(self, order: PlanOrder) -> None:
+        """Store a plan or evict its victims, unless this is in progress for the same pod."""
+        key = f"{type(order).__name__}/{order.pod}"
+        if key not in self._following:
+            self._following.add(key)
+            task = self._start(plan_orders.send(order, self._writer, self._metrics, self._leads))
+            task.add_done_callback(lambda _: self._following.discard(key))
 
     async def drain(self, seconds: float = float("inf")) -> bool:
         """Wait for the writes in flight; False when some had to be cut short after ``seconds``."""

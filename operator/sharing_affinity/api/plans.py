@@ -1,0 +1,61 @@
+"""The plan of a pod that waits for devices, as its condition ``sharingaffinity.dev/Preemption`` stores it.
+
+The condition's time is the start of the plan, and its message is JSON::
+
+    {"version":1,"node":"a","devices":[["DRIVER","POOL","DEVICE"]],"victims":["UID"],"evicted":false}
+
+Victims are named by UID alone, because they may be in other namespaces. ``evicted``: an earlier plan has
+evicted pods for this one. A condition without devices says only that.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Final, NamedTuple
+
+from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.reader import Reader, format_time, parse_time
+from sharing_affinity.api.reasons import PREEMPTION, PlanReason
+
+_VERSION: Final = 1
+
+
+class StoredPlan(NamedTuple):
+    since: float
+    node: str = ""
+    devices: tuple[tuple[str, str, str], ...] = ()
+    victims: tuple[str, ...] = ()
+    evicted: bool = False
+
+
+def read_plan(condition: Reader) -> StoredPlan:
+    """A plan that cannot be read may have evicted, and closes nothing."""
+    since = parse_time(condition.text("lastTransitionTime")) or 0.0
+    try:
+        return _decode(since, Reader.document_of(json.loads(condition.text("message")), "Pod"))
+    except (BadObject, ValueError, TypeError, RecursionError):
+        return StoredPlan(since, evicted=True)
+
+
+def _decode(since: float, content: Reader) -> StoredPlan:
+    if content.integer("version") != _VERSION:
+        raise ValueError("unknown version")
+    devices = tuple((str(a), str(b), str(c)) for a, b, c in content.data.get("devices") or ())
+    return StoredPlan(since, content.text("node"), devices, content.texts("victims"), content.flag("evicted"))
+
+
+def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
+    """The strategic merge patch of a pod's status that stores a plan, or removes it."""
+    condition: dict[str, Any] = {"type": PREEMPTION, "$patch": "delete"}
+    if plan is not None:
+        content = {"version": _VERSION, **plan._asdict()}
+        del content["since"]
+        reason = PlanReason.EVICTING if plan.victims else PlanReason.CLOSING
+        condition = {
+            "type": PREEMPTION,
+            "status": "True" if plan.devices else "False",
+            "reason": reason if plan.devices else PlanReason.EVICTED,
+            "message": json.dumps(content, separators=(",", ":")),
+            "lastTransitionTime": format_time(plan.since),
+        }
+    return {"metadata": {"resourceVersion": resource_version}, "status": {"conditions": [condition]}}

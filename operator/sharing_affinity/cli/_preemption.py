@@ -1,0 +1,51 @@
+"""The flags for the preemption of locks. Standard library only, until the options are needed."""
+
+from __future__ import annotations
+
+import argparse
+from typing import Any
+
+from sharing_affinity.cli import _arguments
+
+_NUMBERS = ("closed_share", "close_after", "reopen_after", "eviction_deadline")
+
+
+def add_mode(parser: argparse._ActionsContainer) -> None:
+    """Add the flags that matter also where time stands still."""
+    parser.add_argument(
+        "--lock-preemption",
+        choices=("off", "close", "evict"),
+        metavar="MODE",
+        help="for a pod that waits for a lock: off; close a device to pods of lower priority; or also evict "
+        "its holders (default: off)",
+    )
+    parser.add_argument(
+        "--closed-share",
+        type=_arguments.share,
+        metavar="SHARE",
+        help="share of a driver's devices that one namespace may close, from 0 to 1; one pod always may "
+        "(default: 0.25)",
+    )
+
+
+def add_times(parser: argparse._ActionsContainer) -> None:
+    for flag, text in (
+        (
+            "--close-after",
+            "close a device also to younger pods of equal priority after this long (default: 1m)",
+        ),
+        ("--reopen-after", "open a closed device if no holder has left for this long (default: 5m)"),
+        ("--eviction-deadline", "repeat refused evictions for this long, then open the device (default: 2m)"),
+    ):
+        parser.add_argument(flag, type=_arguments.positive_duration, metavar="TIME", help=text)
+
+
+def options(args: argparse.Namespace) -> dict[str, Any]:
+    """The engine's options for those of these flags that were given."""
+    from sharing_affinity.engine.types import LockPreemption
+
+    flags = vars(args)
+    given = {name: flags[name] for name in _NUMBERS if flags.get(name) is not None}
+    if flags.get("lock_preemption"):
+        given["lock_preemption"] = LockPreemption(args.lock_preemption)
+    return given

@@ -1,0 +1,261 @@
+"""Finds the devices that a refused pod would get without their holders.
+
+Every candidate is tried with the filters and the device search of a real decision, so the pod fits once the
+holders are gone. A search changes nothing.
+
+* To close: the devices that will be free soonest. Holders that end by themselves count less than servers.
+* To evict: the victims with the least harm, ranked as kube-scheduler ranks them. Budgets are never exceeded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from itertools import chain, combinations, islice
+from math import comb
+from typing import Final, NamedTuple
+
+from sharing_affinity.allocator import Solution
+from sharing_affinity.api import KeyMap, Node, Pod
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.preemption.holders import Allowance, Holder, claims_of, holders_of
+from sharing_affinity.engine.state.plans import Plan
+from sharing_affinity.extraction import Extracted
+from sharing_affinity.locks import DeviceId
+from sharing_affinity.nodes import Load
+from sharing_affinity.nodes.preemption import ranked, victims_of
+
+NODES: Final = 200
+"""Nodes to compare, once a plan is found. kube-scheduler compares a hundred."""
+SEARCHES: Final = 2000
+"""Device searches after which the best plan so far wins."""
+_SETS: Final = 256
+"""Combinations of devices, or of victims, to try. Up to eight, that is all of them."""
+
+Cost = tuple[float, ...]
+
+
+class Option(NamedTuple):
+    """The devices that the waiter gets on a node, and the pods to evict for it."""
+
+    cost: Cost
+    node: str
+    solution: Solution
+    victims: tuple[Pod, ...] = ()
+
+    @property
+    def devices(self) -> tuple[DeviceId, ...]:
+        return devices_of(self.solution)
+
+
+def devices_of(solution: Solution) -> tuple[DeviceId, ...]:
+    return tuple(
+        sorted({c.candidate.id for claim in solution.results for c in claim if not c.leaf.spec.admin})
+    )
+
+
+def without(
+    attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
+) -> Solution | None:
+    """Place a pod on a node as if holders and victims were gone. Raises `Abort`."""
+    state, gone = attempt.state, list(holders)
+    pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
+    if not attempt.fits_without(node, pods.values()):
+        return None
+    with state.ledger.without(
+        {*(holder.claim.meta.uid for holder in gone), *claims_of(state, pods.values())}
+    ):
+        return attempt.search(node)
+
+
+class Planner:
+    """Plans for the pod of ``attempt``. ``rests`` tells if a device may not be closed, or evicted from.
+    The search begins at node number ``offset``."""
+
+    def __init__(self, attempt: Attempt, rests: Callable[[DeviceId, bool], bool], offset: int = 0) -> None:
+        self._attempt, self._state, self._pod = attempt, attempt.state, attempt.pod
+        self._rests, self._offset = rests, offset
+        self._searches = 0
+        attempt.is_closed = self._is_taken
+        self.locks = frozenset(self._locks())
+        """The drivers and keys that the pod's requests have."""
+
+    def _locks(self) -> Iterator[tuple[str, KeyMap]]:
+        reader, pod_claims = self._attempt.reader, self._attempt.pod_claims
+        for way in pod_claims.holding():
+            for pool, _ in reader.extractor_sets(way):
+                if isinstance(keys := reader.keys_of(pod_claims, pool, way.claim, way.name), Extracted):
+                    yield pool.driver, keys.keys
+
+    def _rival(self, device: DeviceId) -> Plan | None:
+        plan = self._state.plans.by_device.get(device)
+        return plan if plan is not None and plan.waiter.key != self._pod.key else None
+
+    def _is_taken(self, device: DeviceId) -> bool:
+        """A device has one plan. Only a higher priority takes it over."""
+        return (rival := self._rival(device)) is not None and rival.waiter.priority >= self._pod.priority
+
+    def _robs(self, devices: Iterable[DeviceId]) -> bool:
+        """Whether pods were evicted from these devices for another pod, which cannot evict again."""
+        return any((rival := self._rival(device)) and rival.content.victims for device in devices)
+
+    def _try(self, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()) -> Solution | None:
+        self._searches += 1
+        return without(self._attempt, node, holders, victims)
+
+    def _best(
+        self, on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None]
+    ) -> Option | None:
+        best: Option | None = None
+        compared = 0
+        for node, held in self._nodes():
+            best = on_node(node, held, best.cost if best else (float("inf"),)) or best
+            compared += best is not None
+            if compared >= NODES or self._searches >= SEARCHES:
+                break
+        return best
+
+    def _nodes(self) -> Iterator[tuple[Node, dict[DeviceId, list[Holder]]]]:
+        """The nodes that the pod may use, with the held devices that it matches."""
+        attempt, state = self._attempt, self._state
+        choice = choose(state, attempt.reader, attempt.pod_claims)
+        names = sorted({name for names in choice.matching for name in names if name in state.nodes})
+        names = names if choice.only is None else [name for name in names if name in choice.only]
+        start = self._offset % len(names) if names else 0
+        ways = [way for way in attempt.pod_claims.holding() if way.device_class is not None]
+        for node in (state.nodes[name] for name in names[start:] + names[:start]):
+            held = [
+                candidate.id
+                for node_pool in state.pool_cache.node_pools(node)
+                if node_pool.pool.affinity
+                for way in ways
+                if way.device_class is not None
+                for candidate in state.device_index.candidates(node_pool, way.device_class, way.spec)
+                if state.ledger.occupancy(candidate.id).holds and not self._is_taken(candidate.id)
+            ]
+            if held:
+                yield node, {device: holders_of(state, [device]) for device in held}
+
+    def _needs_help(self, node: Node) -> bool:
+        """Whether the pod could use the node, and lacks devices there."""
+        attempt = self._attempt
+        return (attempt.fits(node) or node.name in attempt.crowded) and attempt.search(node) is None
+
+    # --- closing ---
+
+    def to_close(self) -> Option | None:
+        """The best devices to close. Raises `Abort` and `NotReady`."""
+        return self._best(self._close_on)
+
+    def _close_on(self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost) -> Option | None:
+        costs = {
+            d: (self._robs([d]), *_wait(found)) for d, found in held.items() if not self._rests(d, False)
+        }
+        if not costs or min(costs.values()) >= bound or not self._needs_help(node):
+            return None
+        gone: list[Holder] = []
+        for device in sorted(costs, key=costs.__getitem__):
+            gone += held[device]
+            if (solution := self._try(node, gone)) is not None:
+                devices = devices_of(solution)
+                cost = (self._robs(devices), *_wait(holders_of(self._state, devices)))
+                resting = any(self._rests(device, False) for device in devices)
+                return Option(cost, node.name, solution) if cost < bound and not resting else None
+        return None
+
+    # --- evicting ---
+
+    def to_evict(self, allowance: Allowance) -> Option | None:
+        """The best victims. There are none if the holders in the way are ending already. Raises `Abort` and
+        `NotReady`."""
+        return self._best(lambda node, held, bound: self._evict_on(node, held, bound, allowance))
+
+    def _evict_on(
+        self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost, allowance: Allowance
+    ) -> Option | None:
+        best: Option | None = None
+        needs_help: bool | None = None
+        usable = [device for device in held if self._may_yield(device, held[device])]
+        for devices in self._sets(usable):
+            holders = [holder for device in devices for holder in held[device]]
+            # A device with other keys loses all its holders, so no search can do better than this.
+            certain = [h for device in devices if not self._has_own_keys(device) for h in held[device]]
+            if len(devices) == 1 and self._cost(devices, self._victims(certain)) >= bound:
+                continue
+            needs_help = self._needs_help(node) if needs_help is None else needs_help
+            if not needs_help:
+                return None
+            found = self._fewest(node, holders, bound, allowance)
+            best, bound = (found, found.cost) if found is not None else (best, bound)
+        return best
+
+    def _has_own_keys(self, device: DeviceId) -> bool:
+        return any(
+            (device[0], hold.keys) in self.locks for hold in self._state.ledger.occupancy(device).holds
+        )
+
+    def _may_yield(self, device: DeviceId, holders: Sequence[Holder]) -> bool:
+        """Whether evictions may make room: all holders can go, or some of those that the pod can join."""
+        if self._rests(device, True):
+            return False
+        can_go = [holder.ending or holder.victim_for(self._pod) is not None for holder in holders]
+        return all(can_go) or (any(can_go) and self._has_own_keys(device))
+
+    def _sets(self, devices: Sequence[DeviceId]) -> Iterator[tuple[DeviceId, ...]]:
+        """The combinations of devices that may be enough for the pod. Of too many, only the largest."""
+        requests = self._attempt.pod_claims.alternatives
+        counts = (
+            max(len(devices) if w.spec.mode == "All" else w.spec.count for w in ways) for ways in requests
+        )
+        sizes = range(1, min(sum(counts), len(devices)) + 1)
+        if sum(comb(len(devices), size) for size in sizes[1:]) <= _SETS:
+            return chain.from_iterable(combinations(devices, size) for size in sizes)
+        return chain(combinations(devices, 1), [tuple(devices)])
+
+    def _victims(self, holders: Iterable[Holder]) -> list[Pod]:
+        return list({pod.key: pod for h in holders if (pod := h.victim_for(self._pod)) is not None}.values())
+
+    def _cost(self, devices: Iterable[DeviceId], victims: Collection[Pod]) -> Cost:
+        return (self._robs(devices), *((1, *ranked(victims).harm) if victims else (0,)))
+
+    def _fewest(self, node: Node, holders: list[Holder], bound: Cost, allowance: Allowance) -> Option | None:
+        """The least harmful victims among these holders, if their cost is below ``bound``."""
+        ending, able = [holder for holder in holders if holder.ending], self._victims(holders)
+        best: Option | None = None
+        for victims in self._subsets(node, ending, able, allowance):
+            if self._cost((), victims) >= bound or not allowance.covers(victims):
+                continue
+            if (solution := self._try(node, ending, victims)) is not None:
+                devices = devices_of(solution)
+                rests = any(self._rests(device, bool(victims)) for device in devices)
+                if (cost := self._cost(devices, victims)) < bound and not rests:
+                    best, bound = Option(cost, node.name, solution, ranked(victims).pods), cost
+            if self._searches >= SEARCHES:
+                break
+        return best
+
+    def _subsets(
+        self, node: Node, ending: list[Holder], able: list[Pod], allowance: Allowance
+    ) -> Iterator[Sequence[Pod]]:
+        """Nobody, kube-scheduler's choice, and then the smallest sets: that choice can be too large."""
+        if ending:
+            yield ()
+        load = Load()
+        for pod in able:
+            load.add(pod)
+        found = victims_of(
+            self._pod, load, lambda _, gone: self._try(node, ending, gone) is not None, allowance.of
+        )
+        if found is not None and found.pods:
+            yield found.pods
+            if len(found.pods) < len(able):
+                sets = (combinations(able, size) for size in range(1, len(able)))
+                yield from islice(chain.from_iterable(sets), _SETS)
+
+
+def _wait(holders: Sequence[Holder]) -> Cost:
+    """A sort key for how long a device stays held: by servers, live holders, and the youngest of them."""
+    pods = [pod for holder in holders for pod in holder.pods]
+    servers = sum(not pod.ends for pod in pods) + sum(not holder.known for holder in holders)
+    return servers, len(pods), max((parse_time(pod.meta.created) or 0.0 for pod in pods), default=0.0)

@@ -1,0 +1,210 @@
+"""The plans of pods that wait for devices, and the pods that each plan keeps out.
+
+A closed device is open to:
+
+1. its waiter, pods of higher priority, and bound pods whose claim is repaired;
+2. everybody, while the claims of the waiter are allocated.
+
+If the plan evicts, that is all: any other holder would make the evictions useless. Otherwise also to:
+
+3. replacements for holders (:mod:`services`);
+4. older pods of the waiter's priority;
+5. younger pods of that priority, during the first minute, unless the device is empty.
+
+Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from sharing_affinity.api import KeyMap, Pod
+from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.state.services import Services, service_of
+from sharing_affinity.engine.types import Changes, LockPreemption, Notice, Options, PodKey
+from sharing_affinity.locks import DeviceId, Ledger
+
+NEVER: Final = float("-inf")
+
+
+def rank(pod: Pod) -> tuple[int, str, PodKey]:
+    """A sort key: the pod that goes first is the least."""
+    return -pod.priority, pod.meta.created, pod.key
+
+
+@dataclass(slots=True, eq=False)
+class Plan:
+    """``content`` is what the waiter's condition has to store. A new leader finds the rest out again."""
+
+    waiter: Pod
+    content: StoredPlan
+    progress_at: float
+    """When a holder last left for good."""
+    restored_at: float = NEVER
+    stored: bool = False
+    like: Hashable = None
+    locks: frozenset[tuple[str, KeyMap]] = frozenset()
+    """The drivers and keys of the devices that the waiter will share."""
+    holders: Mapping[str, bool] | None = None
+    """The claims at the last review, and whether each belongs to a service."""
+    fewest: int = 1 << 30
+    served: bool = False
+    check_at: float = 0.0
+    evict_at: float = 0.0
+    grace: int = 0
+    """The longest grace period of a victim."""
+    told: set[str] = field(default_factory=set)
+    """The victims that have an Event."""
+
+
+class Plans:
+    """Plans by waiter and by device. Methods return the changes, for refused pods and for views."""
+
+    def __init__(
+        self, options: Options, ledger: Ledger, is_served: Callable[[Pod], bool], notices: list[Notice]
+    ) -> None:
+        self._options, self._ledger, self._is_served, self._notices = options, ledger, is_served, notices
+        self.enabled = options.lock_preemption != LockPreemption.OFF
+        self.services = Services()
+        self.by_pod: dict[PodKey, Plan] = {}
+        self.by_device: dict[DeviceId, Plan] = {}
+        self._by_victim: dict[str, Plan] = {}
+        self.with_condition: dict[PodKey, Pod] = {}
+        self.evicted: set[str] = set()
+        """The UIDs of the pods for which pods may have been evicted."""
+        self._ended: dict[str, float] = {}
+        """The start of the last plan that has ended, by UID. The watch may still bring it."""
+
+    def keeping_out(self, pod: Pod, device: DeviceId, now: float) -> Plan | None:
+        """The plan that closes a device to a pod."""
+        plan = self.by_device.get(device)
+        if plan is None or pod.node_name or pod.key == plan.waiter.key or pod.priority > plan.waiter.priority:
+            return None
+        if self._is_served(plan.waiter):
+            return None
+        if plan.content.victims:
+            return plan
+        if self._replaces(pod, plan):
+            return None
+        if pod.priority < plan.waiter.priority:
+            return plan
+        early = now < plan.content.since + self._options.close_after and self._ledger.occupancy(device).holds
+        return None if early or rank(pod) < rank(plan.waiter) else plan
+
+    def _replaces(self, pod: Pod, plan: Plan) -> bool:
+        if self.services.is_replacement(pod):
+            return True
+        # This process may not have seen the predecessor.
+        return service_of(pod) is not None and (parse_time(pod.meta.created) or 0.0) <= plan.restored_at
+
+    def start_of(self, pod: Pod, now: float) -> float:
+        """The start of a new plan. Conditions have whole seconds, and no two plans of a pod have the same."""
+        plan = self.by_pod.get(pod.key)
+        last = plan.content.since if plan is not None else self._ended.get(pod.meta.uid, -1.0)
+        return max(float(int(now)), last + 1, pod.plan.since + 1 if pod.plan else 0.0)
+
+    def begin(self, plan: Plan) -> Changes:
+        """Add a plan. The waiter and the devices have none."""
+        self.by_pod[plan.waiter.key] = plan
+        self.by_device |= dict.fromkeys(plan.content.devices, plan)
+        self._by_victim |= dict.fromkeys(plan.content.victims, plan)
+        if plan.content.victims:
+            self.evicted.add(plan.waiter.meta.uid)
+        return Changes(pools=frozenset(device[:2] for device in plan.content.devices))
+
+    def end(self, plan: Plan) -> Changes:
+        del self.by_pod[plan.waiter.key]
+        for device in plan.content.devices:
+            self.by_device.pop(device, None)
+        for victim in plan.content.victims:
+            if self._by_victim.get(victim) is plan:
+                del self._by_victim[victim]
+        if plan.content.victims and not plan.evict_at and plan.restored_at == NEVER:
+            self.evicted.discard(plan.waiter.meta.uid)  # no eviction was sent
+        self._ended[plan.waiter.meta.uid] = plan.content.since
+        return opened(plan)
+
+    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
+        """A pod has changed. ``None``: it did not exist, or is gone."""
+        changes = Changes()
+        if self.enabled:
+            self.services.follow(before, pod, now)
+        if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
+            self._tell_victim(before)
+            if (plan := self.by_pod.get(before.key)) is not None:
+                changes = self.end(plan)
+            self.with_condition.pop(before.key, None)
+            self.evicted.discard(before.meta.uid)
+            self._ended.pop(before.meta.uid, None)
+        if pod is None:
+            return changes
+        if pod.meta.deleting:
+            self._tell_victim(pod)
+        if pod.plan is not None:
+            self.with_condition[pod.key] = pod
+        else:
+            self.with_condition.pop(pod.key, None)
+        return changes | self._follow_condition(pod, now) if self.enabled else changes
+
+    def _follow_condition(self, pod: Pod, now: float) -> Changes:
+        changes, plan, uid = Changes(), self.by_pod.get(pod.key), pod.meta.uid
+        waits = not (pod.node_name or pod.finished or pod.meta.deleting)
+        news = pod.plan if pod.plan is not None and pod.plan.since > self._ended.get(uid, -1.0) else None
+        if plan is not None:
+            plan.waiter = pod
+            if waits and pod.plan == plan.content:
+                plan.stored = True
+                return changes
+            # An earlier leader may have stored evictions that the watch brings only now.
+            if waits and not plan.stored and not (news and (news.victims or news.evicted)):
+                return changes
+            changes = self.end(plan)
+        if news is None:
+            return changes
+        if news.victims or news.evicted:
+            self.evicted.add(uid)
+        if waits and news.devices and not any(device in self.by_device for device in news.devices):
+            return changes | self.begin(Plan(pod, news, progress_at=now, restored_at=now, stored=True))
+        self._ended[uid] = max(news.since, self._ended.get(uid, -1.0))
+        return changes
+
+    def take_over(self, now: float) -> Changes:
+        """Replace all plans by the stored ones, for a new leader."""
+        changes, told = Changes(), {key: plan.told for key, plan in self.by_pod.items()}
+        for plan in tuple(self.by_pod.values()):
+            changes |= self.end(plan)
+        self._ended.clear()
+        self.evicted.clear()
+        pods = self.with_condition.values() if self.enabled else ()
+        for pod in sorted(pods, key=lambda pod: (not (pod.plan and pod.plan.victims), rank(pod))):
+            changes |= self._follow_condition(pod, now)
+            if pod.key in self.by_pod:
+                self.by_pod[pod.key].told = told.get(pod.key, set())
+        return changes
+
+    def _tell_victim(self, pod: Pod) -> None:
+        """Report from the watch, and not from the eviction: the leader that sent it may be dead."""
+        plan = self._by_victim.get(pod.meta.uid)
+        if plan is None or not plan.stored or pod.meta.uid in plan.told:
+            return
+        plan.told.add(pod.meta.uid)
+        same = plan.waiter.meta.namespace == pod.meta.namespace
+        waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
+        message = f"evicted to free {device_names(plan)} for {waiter}, which has a higher priority"
+        self._notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))
+
+
+def opened(plan: Plan) -> Changes:
+    """The changes when a plan no longer keeps pods out."""
+    devices = plan.content.devices
+    return Changes(frozenset(hints.unlocked(d[0]) for d in devices), frozenset(d[:2] for d in devices))
+
+
+def device_names(plan: Plan) -> str:
+    names = [f"{pool}/{device}" for _, pool, device in plan.content.devices]
+    return f"device {names[0]}" if len(names) == 1 else f"devices {', '.join(names)}"

@@ -1,0 +1,53 @@
+"""The Deployments, StatefulSets and DaemonSets that hold devices, or did so a moment ago.
+
+Their new pods replace holders. Keeping these off a closed device would drain a service.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from sharing_affinity.api import Pod
+
+MEMORY: Final = 900.0
+"""Seconds for which a service is known after its last holder."""
+_KINDS: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationController/")
+
+Service = tuple[str, str]
+
+
+def service_of(pod: Pod) -> Service | None:
+    """The controller that replaces a pod. All ReplicaSets of a Deployment count as one."""
+    if not pod.controller.startswith(_KINDS):
+        return None
+    return pod.meta.namespace, pod.controller.removesuffix(f"-{pod.labels.get('pod-template-hash')}")
+
+
+class Services:
+    def __init__(self) -> None:
+        self._holders: Counter[Service] = Counter()
+        self._left: dict[Service, float] = {}
+        """When each service lost its last holder, the earliest first."""
+
+    def follow(self, before: Pod | None, after: Pod | None, now: float) -> None:
+        """A pod has changed."""
+        was, now_is = (
+            service_of(pod) if pod and pod.claims and pod.node_name else None for pod in (before, after)
+        )
+        if was == now_is:
+            return
+        if now_is is not None:
+            self._holders[now_is] += 1
+            self._left.pop(now_is, None)
+        if was is not None:
+            self._holders[was] -= 1
+            if not self._holders[was]:
+                del self._holders[was]
+                self._left[was] = now
+        while self._left and self._left[oldest := next(iter(self._left))] < now - MEMORY:
+            del self._left[oldest]
+
+    def is_replacement(self, pod: Pod) -> bool:
+        service = service_of(pod)
+        return service in self._holders or service in self._left

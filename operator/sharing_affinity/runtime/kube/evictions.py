@@ -1,0 +1,18 @@
+"""The request of the Eviction API."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sharing_affinity.runtime.kube.kinds import PODS
+
+
+def eviction(namespace: str, name: str, uid: str) -> tuple[str, dict[str, Any]]:
+    """Path and body of the POST. With the UID, a new pod of the same name is answered with 409."""
+    body = {
+        "apiVersion": "policy/v1",
+        "kind": "Eviction",
+        "metadata": {"namespace": namespace, "name": name},
+        "deleteOptions": {"preconditions": {"uid": uid}},
+    }
+    return PODS.item(namespace, name, "eviction"), body

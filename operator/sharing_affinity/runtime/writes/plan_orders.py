@@ -1,0 +1,67 @@
+"""Sends the requests that :mod:`sharing_affinity.engine.preemption.supervisor` asks for.
+
+A failed request is not repeated here: the engine asks again. A pod is only ever evicted, never deleted, so
+the API server enforces its PodDisruptionBudget.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+import structlog
+
+from sharing_affinity.api import plans
+from sharing_affinity.engine.types import Evict, PlanOrder, StorePlan
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.evictions import eviction
+from sharing_affinity.runtime.kube.kinds import PODS
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.writes.writer import Writer
+
+_STRATEGIC: Final = "application/strategic-merge-patch+json"
+
+log = structlog.get_logger("preemption")
+
+
+async def send(order: PlanOrder, writer: Writer, metrics: Metrics, leads: Callable[[], bool]) -> None:
+    if isinstance(order, StorePlan):
+        await _store(order, writer)
+    else:
+        await _evict(order, writer, metrics, leads)
+
+
+async def _store(order: StorePlan, writer: Writer) -> None:
+    patch, pod = plans.storing(order.plan, order.resource_version), "/".join(order.pod)
+    try:
+        await writer.send(
+            order.pod[0], "PATCH", PODS.item(*order.pod, "status"), body=patch, content_type=_STRATEGIC
+        )
+    except (ApiError, NoAnswerError) as error:
+        overtaken = isinstance(error, ApiError) and error.status in (404, 409)
+        (log.debug if overtaken else log.warning)("plan not stored", pod=pod, problem=str(error))
+    else:
+        devices = ["/".join(device) for device in order.plan.devices] if order.plan else []
+        log.info(
+            "plan stored", pod=pod, devices=devices, victims=len(order.plan.victims) if order.plan else 0
+        )
+
+
+async def _evict(order: Evict, writer: Writer, metrics: Metrics, leads: Callable[[], bool]) -> None:
+    """Evict one victim after the other. A refusal ends the round, so that no more pods end in vain."""
+    for victim in order.victims:
+        if not leads():
+            return
+        about = {"pod": f"{victim.namespace}/{victim.name}", "waiter": "/".join(order.pod)}
+        path, body = eviction(*victim)
+        try:
+            await writer.send(victim.namespace, "POST", path, body=body)
+        except (ApiError, NoAnswerError) as error:
+            status = error.status if isinstance(error, ApiError) else 0
+            if status in (404, 409):
+                continue  # the pod is gone, or has been replaced
+            metrics.evictions.labels("refused" if status == 429 else "failed").inc()
+            log.warning("pod not evicted", **about, problem=str(error))
+            return
+        metrics.evictions.labels("evicted").inc()
+        log.info("pod evicted", **about)
