@@ -107,6 +107,10 @@ class Engine:
         """
         return self._note(self._state.observe(event, now))
 
+    def take(self, kind: str, view: object, now: float = 0.0) -> Changes:
+        """As :meth:`observe`, for an object that the caller has parsed already."""
+        return self._note(self._state.take(kind, view, now))
+
     def follow(self, version: KubernetesVersion, now: float = 0.0) -> Changes:
         """Allocate as this version of Kubernetes from now on, and decide on every pending pod again."""
         if version == self.options.kubernetes_version:

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
 from sharing_affinity.nodes.domains import NodeGroups, Topology
 from sharing_affinity.nodes.selection import OWNER, NamespaceLabels, Selection, SelectionIndex, selected_by
 from sharing_affinity.nodes.usage import PodKey, Usage, add
@@ -118,6 +119,8 @@ class Census:
     def __init__(self, usage: Usage, nodes: Mapping[str, Node], namespaces: NamespaceLabels) -> None:
         self.nodes, self.namespaces, self._usage = nodes, namespaces, usage
         self.groups = NodeGroups(nodes)
+        self.version = DEFAULT_VERSION
+        """Of the kube-scheduler whose counts these are."""
         self.steps = 0
         """Grows by one for each pod that is compared with a new selection."""
         self._residents: dict[str, _Residents] = {}

@@ -12,6 +12,7 @@ from math import inf
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.nodes.usage import Load, PodKey
@@ -41,14 +42,19 @@ class Victims(NamedTuple):
 
 
 def victims_of(
-    pod: Pod, load: Load, fits: Callable[[Load, Collection[Pod]], bool], budgets: Budgets
+    pod: Pod,
+    load: Load,
+    fits: Callable[[Load, Collection[Pod]], bool],
+    budgets: Budgets,
+    version: KubernetesVersion = DEFAULT_VERSION,
 ) -> Victims | None:
     """Find the victims on a node where the pod does not fit now. ``None``: evictions do not help.
 
     All pods of lower priority are removed, and then as many as possible return. ``fits`` gets the pods that
     stay and those that do not.
     """
-    lower = sorted((other for other in load.pods.values() if other.priority < pod.priority), key=_importance)
+    importance = _importance_then_uid if version >= V1_38 else _importance
+    lower = sorted((other for other in load.pods.values() if other.priority < pod.priority), key=importance)
     evicted = {other.key: other for other in lower}
     if not lower or not fits(staying := load.without(evicted), lower):
         return None
@@ -68,6 +74,11 @@ def ranked(pods: Iterable[Pod]) -> Victims:
 def _importance(pod: Pod) -> tuple[int, bool, str, PodKey]:
     """A sort key: higher priority first, then an earlier start."""
     return -pod.priority, not pod.started, pod.started, pod.key
+
+
+def _importance_then_uid(pod: Pod) -> tuple[int, bool, str, PodKey]:
+    """As `_importance`. Since 1.38 the lower UID wins among equal pods; before, their order is undefined."""
+    return -pod.priority, not pod.started, pod.started, (pod.meta.uid, "")
 
 
 def _protected(pods: Iterable[Pod], budgets: Budgets) -> set[PodKey]:

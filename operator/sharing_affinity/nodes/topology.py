@@ -15,6 +15,7 @@ from typing import Final, NamedTuple, TypeVar
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.affinity import Spread
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.nodes.census import MAX_TERMS, Census, Headcount, rules_of
 from sharing_affinity.nodes.domains import Topology
 from sharing_affinity.nodes.selection import NOBODY, Namespaces, Selection, selected_by
@@ -42,7 +43,10 @@ def count(census: Census, selection: Selection, topology: Topology) -> Count:
 
 
 def count_spread(census: Census, pod: Pod, spread: Spread, labels: frozenset[str], owner: str = "") -> Count:
-    """Count the pods for a spread constraint, on nodes with all ``labels``. An empty selector has none."""
+    """Count the pods for a spread constraint, on nodes with all ``labels``.
+
+    An empty selector has no pods before 1.38, and all of the namespace since.
+    """
     requirements = spread.selector.requirements if spread.selector is not None else ()
     selection = Selection((Namespaces((pod.meta.namespace,)),), requirements, owner, ending=False)
     topology = Topology(
@@ -52,7 +56,8 @@ def count_spread(census: Census, pod: Pod, spread: Spread, labels: frozenset[str
         pod.node_affinity if spread.by_affinity else None,
         pod.tolerations if spread.by_taints else None,
     )
-    return count(census, selection if requirements or owner else NOBODY, topology)
+    selects = requirements or owner or (spread.selector is not None and census.version >= V1_38)
+    return count(census, selection if selects else NOBODY, topology)
 
 
 def affordable(census: Census, terms: Sequence[T]) -> Iterable[T]:

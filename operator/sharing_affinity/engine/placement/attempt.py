@@ -102,6 +102,7 @@ class Attempt:
             usage.load(node.name),
             lambda load, evicted: self._conflict(node, load, evicted) is None,
             self.state.surroundings.budgets.of,
+            self.state.options.kubernetes_version,
         )
 
     def search(self, node: Node) -> Solution | None:

@@ -129,6 +129,7 @@ class ClusterState:
         self.storage = StorageTracker(self.nodes, self.usage)
         self.volumes, self.volume_claims = self.storage.volumes, self.storage.claims
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
+        self.surroundings.census.version = options.kubernetes_version
 
         pools = self._pools
         self._routes = {
@@ -179,6 +180,7 @@ class ClusterState:
     def follow(self, version: KubernetesVersion, now: float) -> Changes:
         """Derive again what depends on the version of Kubernetes."""
         self.options = replace(self.options, kubernetes_version=version)
+        self.surroundings.census.version = version
         changes = self._pools.apply_version(version, now)
         for pod in [pod for pod in self.pods.values() if pod.counts is not None]:
             changes |= self._apply_pod(pod, now)

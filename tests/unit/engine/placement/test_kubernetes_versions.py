@@ -255,6 +255,27 @@ def test_since_1_38_the_overhead_in_the_status_of_a_pod_counts_once():
     assert placed == [False, True, False]
 
 
+@pytest.mark.parametrize(("selector", "fits"), [({"labelSelector": {}}, [True, False]), ({}, [True, True])])
+def test_since_1_38_an_empty_selector_of_a_spread_counts_every_pod(selector, fits):
+    spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
+    running = [o.pod(name, nodeName="node-a", resourceClaims=[]) for name in ("one", "two")]
+    pod = o.pod("pod", topologySpreadConstraints=[spread | selector])
+    w = nics(o.node("node-b"), *running, o.claim("pod", "A"), pod)
+    placed = []
+    for version in (OLD, NEW):
+        w.engine.follow(version, w.now)
+        placed.append(isinstance(w.decide("pod"), Placed))
+    assert placed == fits
+
+
+def test_since_1_38_the_uid_decides_between_equal_victims():
+    running = [
+        o.pod(name, uid=uid, nodeName="node-a", resourceClaims=[], **o.cpu("4")) for name, uid in ("a2", "b1")
+    ]
+    w = nics(*running, o.claim("pod", "A"), o.pod("pod", priority=10, **o.cpu("4")), kubernetes_version=NEW)
+    assert w.decide("pod").victims == (("default", "a"),)
+
+
 # --- upgrades ---
 
 
