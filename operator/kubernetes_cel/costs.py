@@ -156,6 +156,15 @@ PARSE_ARGUMENT = _read_first(TRAVERSAL_FACTOR)
 TEXT = _read_first(TRAVERSAL_FACTOR, sized_result=True)
 
 
+def url_part(growth: int) -> CostModel:
+    """An accessor of a URL, whose result has at most `growth` characters for each one of the URL."""
+
+    def estimate(hint: SizeHint, _: str, args: Sequence[Node]) -> CallEstimate:
+        return CallEstimate(ONE, estimated_size(hint, args[0]).times(Range(1, growth)))
+
+    return CostModel(estimate, NOMINAL.actual)
+
+
 def _twice_actual(_: str, args: Sequence[Any], __: Any) -> int:
     return math.ceil(float(plain_size(args[0])) * 2 * TRAVERSAL_FACTOR)
 

@@ -1,6 +1,6 @@
 """Environments: the variables and functions of expressions, and compiling.
 
-`Environment.admission()` is the ValidatingAdmissionPolicy environment of Kubernetes 1.37 with the variable
+`Environment.admission()` is the ValidatingAdmissionPolicy environment of Kubernetes 1.38 with the variable
 `object` of unknown type. `Environment.device()` is that of DRA device selectors. An environment is immutable
 except for its cache of programs, and can be shared between threads.
 """
@@ -90,13 +90,13 @@ class Environment:
 
     @classmethod
     def admission(cls, memory: Memory | None = None, variables: Collection[str] = ("object",)) -> Environment:
-        """`variables` (dyn) with the libraries of Kubernetes 1.37, sizes below them bounded by 10,240."""
+        """`variables` (dyn) with the libraries of Kubernetes 1.38, sizes below them bounded by 10,240."""
         declared = dict.fromkeys(variables, types.dyn)
         return cls(declared, ADMISSION, size_hint=object_size(variables), memory=memory)
 
     @classmethod
     def device(cls, memory: Memory | None = None) -> Environment:
-        """`device` as in DRA selectors of Kubernetes 1.37; values come from `device.device_variable`."""
+        """`device` as in DRA selectors of Kubernetes 1.38; values come from `device.device_variable`."""
         return cls(
             {"device": device.DEVICE},
             (*ADMISSION, BINDINGS),

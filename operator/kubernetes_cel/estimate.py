@@ -3,6 +3,9 @@
 Sizes that do not follow from the expression come from a hint (`costs.SizeHint`), by the path of a value below
 a variable. The arithmetic is that of upstream, with its gaps: a selection on a dynamic value costs nothing,
 so the estimate can be too low; a string that is built and then read has no known size.
+
+The numbers are those of Kubernetes 1.37, with the sizes that 1.38 added: of a type, and of a part of a URL.
+1.38 also counts a selection on a dynamic value. That is left out, so that no estimate is higher than before.
 """
 
 from __future__ import annotations
@@ -46,7 +49,9 @@ from kubernetes_cel.types import Type
 
 Path = tuple[str, ...]
 _EMPTY = Range(UNBOUNDED, 0)  # the neutral element of union
-_SCALARS = frozenset((types.BOOL, types.DOUBLE, types.DURATION, types.INT, types.TIMESTAMP, types.UINT))
+_SCALARS = frozenset(
+    (types.BOOL, types.DOUBLE, types.DURATION, types.INT, types.TIMESTAMP, types.UINT, types.TYPE)
+)
 _ORDERED = frozenset(
     f"{operator}_{kind}"
     for operator in ("less", "less_equals", "greater", "greater_equals")

@@ -7,13 +7,25 @@ Equal means: the same kind of compile error, or the same static type and estimat
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from harness.cel_values import typed
 
-from kubernetes_cel import CompileError, CostLimitExceeded, Environment, EvaluationError, from_json
+from kubernetes_cel import (
+    CompileError,
+    CostLimitExceeded,
+    Environment,
+    EvaluationError,
+    device,
+    from_json,
+    types,
+)
+from kubernetes_cel.costs import NOMINAL, UNKNOWN, SizeHint
 from kubernetes_cel.device import device_variable
+from kubernetes_cel.environment import object_size
+from kubernetes_cel.libraries import ADMISSION, urls
+from kubernetes_cel.macros import BINDINGS
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,12 +40,49 @@ class Answer:
     message: str = field(default="", compare=False)
 
 
+def _as_in_1_37(
+    variables: Mapping[str, types.Type], hint: SizeHint, *more: Any, **options: Any
+) -> Environment:
+    """An environment that knows no size of a type or of a part of a URL."""
+    plain = [
+        replace(one, cost=NOMINAL) if one.name.startswith("get") else one for one in urls.LIBRARY.functions
+    ]
+    libraries = [replace(one, functions=tuple(plain)) if one is urls.LIBRARY else one for one in ADMISSION]
+    return Environment(
+        variables,
+        (*libraries, *more),
+        size_hint=lambda node: hint(node) or (UNKNOWN if node.type.kind == types.TYPE else None),
+        **options,
+    )
+
+
 class Engine:
     """This project's environments, compared as one would use them."""
 
     def __init__(self) -> None:
         self._admission = Environment.admission()
         self._device = Environment.device()
+        self._old_admission = _as_in_1_37({"object": types.dyn}, object_size(["object"]))
+        self._old_device = _as_in_1_37(
+            {"device": device.DEVICE}, device.size_hint, BINDINGS, fields=device.FIELDS
+        )
+
+    def problem(self, request: Mapping[str, Any], mine: Answer, answer: Mapping[str, Any]) -> str | None:
+        """What is wrong with our answer, given that of 1.37, or None.
+
+        We have one function and two sizes of 1.38. The sizes may only lower an estimate, and without them the
+        estimate has to be that of 1.37.
+        """
+        env = request.get("env", "admission")
+        theirs = upstream(answer, env)
+        if "undeclared reference to 'isMask'" in theirs.message:
+            return None
+        ours, estimate = mine.estimate, theirs.estimate
+        if ours and estimate and ours != estimate and int(ours[1]) <= int(estimate[1]):
+            old = self._old_admission if env == "admission" else self._old_device
+            least, most = old.compile(request["expression"]).estimate
+            mine = replace(mine, estimate=(str(least), str(most)))
+        return difference(mine, theirs, unstable=answer.get("unstable", False))
 
     def ask(self, request: Mapping[str, Any]) -> Answer:
         """Answer a request as the oracle would (`expression`, `env`, `object`)."""
@@ -62,13 +111,13 @@ class Engine:
     def _variables(selector: bool, value: Any) -> dict[str, Any]:
         if not selector:
             return {"object": from_json(value)}
-        device = device_variable(
+        variable = device_variable(
             value.get("driver", ""),
             value.get("attributes") or {},
             value.get("capacity") or {},
             value.get("allowMultipleAllocations") or False,
         )
-        return {"device": device}
+        return {"device": variable}
 
 
 def upstream(answer: Mapping[str, Any], env: str) -> Answer:

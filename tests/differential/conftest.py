@@ -1,14 +1,16 @@
-"""The oracle that the comparisons of CEL ask."""
+"""The oracles that the comparisons of CEL ask."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 
 import pytest
-from harness.oracle import Oracle
+from differential.cel_releases import Releases
+from harness.oracle import MINOR, Oracle
 
 
 @pytest.fixture(scope="session")
-def oracle() -> Iterator[Oracle]:
-    with Oracle("cel") as running:
-        yield running
+def releases() -> Iterator[Releases]:
+    with Oracle("cel", kubernetes="1.37") as old, nullcontext() if MINOR == "1.37" else Oracle("cel") as new:
+        yield Releases(old, new)

@@ -27,15 +27,18 @@ def load(path: Path = GOLDEN) -> dict[str, Any]:
     return data
 
 
+def requests(golden: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The questions that the rows of ``golden`` answer."""
+    return [
+        {"expression": row["expression"], "env": row["env"], "object": golden["objects"][row["set"]]}
+        for row in golden["rows"]
+    ]
+
+
 def ask(oracle: Oracle, golden: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Ask the oracle again for the rows of ``golden``."""
-    rows = golden["rows"]
-    requests = [
-        {"expression": row["expression"], "env": row["env"], "object": golden["objects"][row["set"]]}
-        for row in rows
-    ]
     answered = []
-    for row, answer in zip(rows, oracle.ask_all(requests), strict=True):
+    for row, answer in zip(golden["rows"], oracle.ask_all(requests(golden)), strict=True):
         answer.pop("compileNanos", None)
         answer.pop("runNanos", None)
         if answer.get("unstable"):
@@ -53,7 +56,7 @@ def dump(golden: Mapping[str, Any], rows: list[dict[str, Any]]) -> str:
 
 
 def main() -> int:
-    with Oracle("cel") as oracle:
+    with Oracle("cel", kubernetes="1.37") as oracle:
         for path in (GOLDEN, LIBRARIES):
             golden = load(path)
             path.write_text(dump(golden, ask(oracle, golden)))

@@ -15,18 +15,15 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from differential.cel_compare import Engine, difference, upstream
+from differential.cel_compare import upstream
 from differential.cel_generator import Expression, Generator
-from harness.oracle import Oracle
+from differential.cel_releases import COSTS, RESULTS, Releases
 
 pytestmark = pytest.mark.differential
 
 PAIRS = int(os.environ.get("CEL_PAIRS", "20000"))
 SEED = int(os.environ.get("CEL_SEED", "20261130"))
 BATCH = 1000
-
-#: Expressions whose answers differ on purpose, by a phrase that occurs in them, with the reason.
-DELIBERATE: dict[str, str] = {}
 
 
 def _pairs(generator: Generator, count: int) -> Iterator[tuple[Expression, dict[str, Any]]]:
@@ -45,38 +42,27 @@ def _shown(request: dict[str, Any]) -> str:
     return json.dumps({key: value[key] for key in value if key in request["expression"]}, ensure_ascii=False)
 
 
-def test_generated_expressions_agree_with_cel_go(oracle: Oracle) -> None:
-    engine = Engine()
+def test_generated_expressions_agree_with_cel_go(releases: Releases) -> None:
+    releases.explained.clear()
     pairs = _pairs(Generator(SEED), PAIRS)
     mix: Counter[str] = Counter()
-    deliberate: Counter[str] = Counter()
     wrong: list[str] = []
     while batch := list(itertools.islice(pairs, BATCH)):
-        answers = oracle.ask_all(request for _, request in batch)
-        for (expression, request), answer in zip(batch, answers, strict=True):
+        answers = releases.compare([request for _, request in batch])
+        for (expression, request), (answer, problem) in zip(batch, answers, strict=True):
             theirs = upstream(answer, expression.env)
             mix["pairs"] += 1
             mix[expression.source] += 1
             mix[theirs.kind] += 1
             mix[f"{expression.source} {theirs.kind}"] += 1
-            unstable = answer.get("unstable", False)
-            mix["unstable"] += unstable
+            mix["unstable"] += answer.get("unstable", False)
             mix["compiles"] += theirs.kind in ("value", "error", "cost")
-            try:
-                problem = difference(engine.ask(request), theirs, unstable=unstable)
-            except Exception as error:
-                problem = f"crash: {type(error).__name__}: {error}"
-            if problem is None:
-                continue
-            reason = next((why for phrase, why in DELIBERATE.items() if phrase in expression.text), None)
-            if reason is not None and expression.source != "extractor":
-                deliberate[reason] += 1
-            else:
+            if problem is not None:
                 wrong.append(f"{expression.source}: {expression.text}\n    {problem}\n    {_shown(request)}")
     for name, count in sorted(mix.items()):
         print(f"{count:6d} {name}")
-    for reason, count in deliberate.items():
-        print(f"{count:6d} deliberately different: {reason}")
+    for reason, count in releases.explained.items():
+        print(f"{count:6d} different in 1.38: {reason}")
     assert not wrong, f"{len(wrong)} of {mix['pairs']} differ:\n" + "\n".join(wrong[:40])
     total = mix["pairs"]
     assert total >= PAIRS
@@ -88,3 +74,4 @@ def test_generated_expressions_agree_with_cel_go(oracle: Oracle) -> None:
     assert mix["parse"] >= 0.1 * total
     assert mix["type"] >= 0.08 * total
     assert mix["unstable"] <= 0.02 * total
+    assert sum(releases.explained[reason] for reason in (*RESULTS, *COSTS)) <= 0.005 * total

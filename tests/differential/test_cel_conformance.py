@@ -14,8 +14,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from differential.cel_releases import reason_for_cost
 from harness.cel_values import parse_type, typed, untyped
-from harness.oracle import Oracle, module_directory
+from harness.oracle import MINOR, Oracle, module_directory
 
 from kubernetes_cel import CompileError, Environment
 from kubernetes_cel.libraries import ADMISSION
@@ -77,6 +78,8 @@ def _problem(test: dict[str, Any]) -> str | None:
         return f"{outcome} instead of {answer.get('error') or answer.get('value')}"
     if outcome.error is None and typed(outcome.value) != answer["value"]:
         return f"{typed(outcome.value)} instead of {answer['value']}"
+    if MINOR != "1.37" and reason_for_cost(test["expression"], failed=outcome.error is not None):
+        return None
     if not answer.get("unstable") and str(outcome.cost) != answer["cost"]:
         return f"cost {outcome.cost} instead of {answer['cost']}"
     return None

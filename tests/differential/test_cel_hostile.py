@@ -8,8 +8,7 @@ from __future__ import annotations
 import time
 
 import pytest
-from differential.cel_compare import Engine, difference, upstream
-from harness.oracle import Oracle
+from differential.cel_releases import Releases
 
 pytestmark = pytest.mark.differential
 
@@ -86,9 +85,9 @@ CASES = [
 
 
 @pytest.mark.parametrize("expression", CASES, ids=lambda text: text[:50])
-def test_hostile_expressions_end_as_in_cel_go(oracle: Oracle, expression: str) -> None:
+def test_hostile_expressions_end_as_in_cel_go(releases: Releases, expression: str) -> None:
     request = {"expression": expression, "env": "admission", "object": OBJECT}
     started = time.process_time()
-    mine = Engine().ask(request)
+    ((_, problem),) = releases.compare([request])
     assert time.process_time() - started < ENDLESS_S
-    assert difference(mine, upstream(oracle.ask(request), "admission")) is None
+    assert problem is None

@@ -12,9 +12,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from differential.cel_compare import Engine, difference, upstream
+from differential.cel_compare import Engine, upstream
 from differential.cel_generator import quoted
-from harness.oracle import Oracle
+from differential.cel_releases import Releases
 
 from kubernetes_cel import types
 from kubernetes_cel.declarations import Declarations, Function, Overload
@@ -106,17 +106,15 @@ FUNCTIONS = [
 
 @pytest.mark.parametrize(("function", "overload"), FUNCTIONS)
 def test_overload_answers_and_costs_as_upstream(
-    oracle: Oracle, function: Function, overload: Overload
+    releases: Releases, function: Function, overload: Overload
 ) -> None:
     calls = list(_calls(function, overload))
     kinds: Counter[str] = Counter()
     wrong = []
-    for call, answer in zip(calls, oracle.ask_all({"expression": call} for call in calls), strict=True):
-        theirs = upstream(answer, "admission")
-        kinds[theirs.kind] += 1
-        mine = ENGINE.ask({"expression": call})
-        problem = difference(mine, theirs, unstable=answer.get("unstable", False))
+    answers = releases.compare([{"expression": call} for call in calls])
+    for call, (answer, problem) in zip(calls, answers, strict=True):
+        kinds[upstream(answer, "admission").kind] += 1
         if problem is not None:
             wrong.append(f"{call}: {problem}")
     assert not wrong, "\n".join(wrong[:20])
-    assert kinds["value"] > 0, kinds
+    assert kinds["value"] > 0 or (function.name == "isMask" and releases.new is None), kinds

@@ -1,4 +1,4 @@
-"""The committed goldens are what cel-go says today."""
+"""The committed goldens are what the cel-go of 1.37 says today. 1.38 is asked the same questions."""
 
 from __future__ import annotations
 
@@ -6,18 +6,21 @@ from pathlib import Path
 
 import pytest
 from differential import goldens
-from harness.oracle import Oracle
+from differential.cel_releases import Releases
 
 pytestmark = pytest.mark.differential
 
 
 @pytest.mark.parametrize("path", [goldens.GOLDEN, goldens.LIBRARIES], ids=lambda path: path.stem)
-def test_goldens_are_what_cel_go_answers(oracle: Oracle, path: Path) -> None:
+def test_goldens_are_what_cel_go_answers(releases: Releases, path: Path) -> None:
     golden = goldens.load(path)
     changed = [
         (old, new)
-        for old, new in zip(golden["rows"], goldens.ask(oracle, golden), strict=True)
+        for old, new in zip(golden["rows"], goldens.ask(releases.old, golden), strict=True)
         # A row whose rare order of entries did not come up in one of two runs is not a change.
         if old != new and not (old.get("unstable") or new.get("unstable"))
     ]
     assert changed == []
+    requests = goldens.requests(golden)
+    answers = zip(requests, releases.compare(requests), strict=True)
+    assert [(request["expression"], problem) for request, (_, problem) in answers if problem] == []

@@ -1,7 +1,7 @@
 """The function libraries of the Kubernetes environment, one module each, in the order in which they are
 merged.
 
-`ADMISSION` is what a ValidatingAdmissionPolicy of Kubernetes 1.37 may use (stored expressions). A module that
+`ADMISSION` is what a ValidatingAdmissionPolicy of Kubernetes 1.38 may use (stored expressions). A module that
 brings a library has a constant `LIBRARY`, a `declarations.Library`.
 """
 

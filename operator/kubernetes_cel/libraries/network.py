@@ -124,6 +124,10 @@ def _masked(network: CIDR) -> CIDR:
     return CIDR(ip_interface(network.written.network))
 
 
+def _is_mask(network: CIDR) -> bool:
+    return network.written.ip == network.written.network.network_address
+
+
 def _is_link_local_multicast(ip: IP) -> bool:
     if ip.address.version == 4:
         return int(ip.address) >> 8 == 0xE00000
@@ -209,6 +213,7 @@ LIBRARY = Library(
             cost=NOMINAL,
         ),
         Function("masked", (member("cidr_masked", (CIDR_TYPE,), CIDR_TYPE, _masked),), cost=NOMINAL),
+        Function("isMask", (member("cidr_is_mask", (CIDR_TYPE,), types.bool_, _is_mask),), cost=NOMINAL),
     ),
     types=(IP_TYPE, CIDR_TYPE),
 )

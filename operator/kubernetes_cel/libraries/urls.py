@@ -12,7 +12,6 @@ from typing import Any, ClassVar
 from urllib.parse import unquote_to_bytes
 
 from kubernetes_cel import costs, types
-from kubernetes_cel.costs import NOMINAL
 from kubernetes_cel.declarations import Function, Library, Overload, member
 from kubernetes_cel.errors import EvaluationError, no_such_overload
 from kubernetes_cel.libraries.network import parse_ip
@@ -346,8 +345,8 @@ def check_url(text: str) -> str | None:
     return None
 
 
-def _getter(name: str, id_: str, result: Type, impl: Any) -> Function:
-    return Function(name, (member(id_, (URL_TYPE,), result, impl),), cost=NOMINAL)
+def _getter(name: str, id_: str, result: Type, impl: Any, growth: int = 1) -> Function:
+    return Function(name, (member(id_, (URL_TYPE,), result, impl),), cost=costs.url_part(growth))
 
 
 _S = types.string
@@ -360,7 +359,7 @@ LIBRARY = Library(
         _getter("getHost", "url_get_host", _S, URL.host),
         _getter("getHostname", "url_get_hostname", _S, URL.hostname),
         _getter("getPort", "url_get_port", _S, URL.port),
-        _getter("getEscapedPath", "url_get_escaped_path", _S, URL.escaped_path),
+        _getter("getEscapedPath", "url_get_escaped_path", _S, URL.escaped_path, growth=3),
         _getter("getQuery", "url_get_query", types.map_of(_S, types.list_of(_S)), URL.query),
         Function(
             "isURL", (Overload("is_url_string", (_S,), types.bool_, lambda text: check_url(text) is None),)

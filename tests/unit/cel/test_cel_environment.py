@@ -35,6 +35,26 @@ def test_failures_are_cached_and_raised_again() -> None:
             environment.compile("y")
 
 
+@pytest.mark.parametrize(
+    ("expression", "estimate", "value"),
+    [
+        ('type(object.u) == string ? "text" : ""', 4, "text"),
+        ("url(object.u).getHostname().lowerAscii()", 2050, "a.example.com"),
+        ("url(object.u).getEscapedPath().upperAscii()", 4098, "/X%20Y"),
+        ('url(object.u).getQuery().exists(k, k == "q")', 62467, True),
+        (
+            '[cidr("10.0.0.0/8"), cidr("10.0.0.1/8"), cidr("::1/128")].map(n, n.isMask())',
+            66,
+            [True, False, True],
+        ),
+    ],
+)
+def test_what_kubernetes_1_38_added(expression, estimate, value):
+    program = Environment.admission().compile(expression)
+    assert program.estimate.max == estimate
+    assert program.evaluate({"object": {"u": "https://A.example.com/x y?q=1"}}) == value
+
+
 def test_many_threads_share_a_program() -> None:
     program = Environment.admission().compile(
         'object.list.filter(x, x > object.n).map(x, string(x)).join(",") + (has(object.a) ? object.a : "-")'
