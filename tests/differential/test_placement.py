@@ -15,7 +15,8 @@ from differential.kube_scheduler import PROFILES, create, delete, key_of
 from harness import objects as o
 from harness.worlds import World
 
-from e2e import local
+from e2e import local, versions
+from sharing_affinity.api import parse_kubernetes_version
 from sharing_affinity.engine import Placed, Unplaced
 
 pytestmark = pytest.mark.differential
@@ -36,6 +37,7 @@ PREEMPTIONS = {"victims for cpu", "victims for port", "victims for anti-affinity
 
 def engine_of(objects, profile):
     options = {"scheduler_names": frozenset(PROFILES), "most_allocated": profile == "most-allocated"}
+    options["kubernetes_version"] = parse_kubernetes_version(versions.DEFAULT_MINOR)
     declared = (o.affinity_driver(), o.fence_rule())
     return World(*objects, *declared, scoring=True, packing=False, ranked=True, **options)
 

@@ -72,7 +72,8 @@ def test_a_missing_right(control_plane: Cluster) -> None:
 def gate_off() -> Iterator[Cluster]:
     """A control plane without the feature gate and without our custom resources."""
     name = f"pytest-doc-{os.getpid()}"
-    cluster = local.up(Options(name=name, nodes=0, feature_gates="DRAConsumableCapacity=false"))
+    gates = "DRAConsumableCapacity=false,DRAFractionalCapacityRange=false"  # the second needs the first
+    cluster = local.up(Options(name=name, nodes=0, feature_gates=gates))
     try:
         yield cluster
     finally:

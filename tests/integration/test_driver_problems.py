@@ -46,7 +46,8 @@ def node_event(cluster: Cluster, node: str, reason: str) -> str:
 def without_consumable_capacity() -> Iterator[Cluster]:
     """A control plane whose API server silently drops what the feature gate DRAConsumableCapacity brought."""
     name = f"pytest-drop-{os.getpid()}"
-    cluster = local.up(Options(name=name, nodes=0, feature_gates="DRAConsumableCapacity=false"))
+    gates = "DRAConsumableCapacity=false,DRAFractionalCapacityRange=false"  # the second needs the first
+    cluster = local.up(Options(name=name, nodes=0, feature_gates=gates))
     try:
         cluster.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
         yield cluster

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from harness.operator import MERGE, RECORD, SYSTEM, account, install
 
-from e2e import local
+from e2e import local, versions
 from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
@@ -154,8 +154,8 @@ def test_claims_for_fenced_devices_cannot_tolerate_everything(
 
 
 def test_older_api_versions_cannot_tolerate_the_fence_either() -> None:
-    """In v1beta1 a request's tolerations stand beside its name."""
-    older = ("v1beta1", "v1beta2")
+    """In v1beta1 a request's tolerations stand beside its name. 1.38 does not serve that version."""
+    older = ("v1beta2",) if versions.DEFAULT_MINOR == "1.38" else ("v1beta1", "v1beta2")
     served = ",".join(f"resource.k8s.io/{version}=true" for version in older)
     cluster = local.up(local.Options(name=f"pytest-beta-{os.getpid()}", nodes=0, runtime_config=served))
     try:

@@ -16,7 +16,9 @@ from sharing_affinity.runtime.kube.login import Login
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
-@pytest.mark.parametrize(("kubernetes", "version"), [("1.36", "v1alpha2"), ("1.37", "v1beta1")])
+@pytest.mark.parametrize(
+    ("kubernetes", "version"), [("1.36", "v1alpha2"), ("1.37", "v1beta1"), ("1.38", "v1beta1")]
+)
 async def test_pod_groups(kubernetes, version):
     api = f"scheduling.k8s.io/{version}"
     switches = {"feature_gates": "GenericWorkload=true", "runtime_config": f"{api}=true"}
