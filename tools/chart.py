@@ -32,6 +32,7 @@ import yaml
 ROOT = Path(__file__).resolve().parent.parent
 CHART = Path("charts/sharing-affinity")
 PREFLIGHT = Path("operator/sharing_affinity/checks/preflight/default_install.yaml")
+EVICTION = Path("manifests/components/lock-eviction/right.yaml")
 NAMESPACE = "sharing-affinity-system"
 #: Folder to the value that switches it off, if any.
 COMPONENTS = {
@@ -80,6 +81,10 @@ class _Expressions:
             f"{{{{- with {value} }}}}\n{key}:\n  {{{{- toYaml . | nindent INDENT }}}}\n{{{{- end }}}}"
         )
 
+    def items_if(self, condition: str, items: list[Json]) -> str:
+        """A key that stands for further items of the list before it."""
+        return self._token(f"{{{{- if {condition} }}}}\n{yaml.safe_dump(items)}{{{{- end }}}}")
+
     def _token(self, text: str) -> str:
         self.known.append(text)
         return f"@@{len(self.known) - 1}@@"
@@ -127,6 +132,10 @@ def _template(document: Json) -> str:
             metadata.setdefault("annotations", {})["helm.sh/resource-policy"] = "keep"
         case "Deployment":
             _deployment(document, name, expressions)
+        case "ClusterRole" if name == "operator":
+            rules = [patch["value"] for patch in yaml.safe_load((ROOT / EVICTION).read_text())]
+            evicts = 'eq (include "sharing-affinity.lockPreemption" .) "evict"'
+            document |= {"rules": document.pop("rules"), expressions.items_if(evicts, rules): None}
         case "NetworkPolicy":
             enabled = ".Values.networkPolicy.enabled"
             _, api_server = document["spec"]["egress"]

@@ -24,6 +24,8 @@ operator:
   featureGates: {}
   # When an extractor fails on a claim. abort: the claim's pod stays pending. withhold: the claim is allocated from other pools.
   extractorErrors: abort
+  # For a pod that waits for a lock. off: nothing. close: close a device to less important pods. evict: also evict its holders; this lets the operator evict pods.
+  lockPreemption: "off"
   # Flags of `sharing-affinity run`, such as --scheduler-names=default-scheduler,batch
   extraArgs: []
   # The priority class of the pods.

@@ -86,6 +86,40 @@ def test_a_part_can_be_left_out(helm: str, kubectl: str, home: None, value: str,
     assert rendered(helm, "--set", f"{value}=false") == wanted
 
 
+@pytest.mark.parametrize(
+    ("value", "overlay"),
+    [("off", "default"), ('"off"', "default"), ("null", "default"), ("close", "close"), ("evict", "evict")],
+)
+def test_lock_preemption(
+    helm: str, kubectl: str, home: None, tmp_path: Path, value: str, overlay: str
+) -> None:
+    (tmp_path / "values.yaml").write_text(f"operator:\n  lockPreemption: {value}\n")
+    found = rendered(helm, "--values", str(tmp_path / "values.yaml"))
+    assert found == kustomized(kubectl, f"overlays/{overlay}")
+    flags = [] if overlay == "default" else [f"--lock-preemption={overlay}"]
+    assert pod_of(found, "operator")["spec"]["containers"][0]["args"] == ["run", *flags]
+    right = {"apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"]}
+    assert (right in found["ClusterRole", "", "sharing-affinity-operator"]["rules"]) == (overlay == "evict")
+
+
+@pytest.mark.parametrize(
+    ("mode", "flags", "problem"),
+    [
+        ("evict", "--pod-conditions=false", "remove --pod-conditions=false"),
+        ("evict", "--pod-conditions,False", "remove --pod-conditions=false"),
+        ("off", "--lock-preemption=evict,--pod-conditions=false", "remove --pod-conditions=false"),
+        ("evict", "--lock-preemption=close", "remove --lock-preemption"),
+        ("true", "--pod-conditions=true", "lockPreemption"),
+    ],
+)
+def test_lock_preemption_that_cannot_work_is_refused(
+    helm: str, home: None, mode: str, flags: str, problem: str
+) -> None:
+    values = f"--set=operator.lockPreemption={mode}", f"--set-string=operator.extraArgs={{{flags}}}"
+    command = [helm, "template", "sharing-affinity", str(CHART), "--kube-version=1.37.0"]
+    assert problem in run(*command, *values, check=False)
+
+
 def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
     full = rendered(helm)
     without = rendered(helm, "--set", "networkPolicy.enabled=false")

@@ -10,12 +10,29 @@
 {{- if eq .Values.operator.extractorErrors "withhold" }}
 - --extractor-errors=withhold
 {{- end }}
+{{- with include "sharing-affinity.lockPreemption" . }}
+- --lock-preemption={{ . }}
+{{- end }}
 {{- with .Values.operator.logLevel }}
 - --log-level={{ . }}
 {{- end }}
 {{- range .Values.operator.extraArgs }}
 - {{ . | quote }}
 {{- end }}
+{{- end }}
+
+{{- /* close, evict, or nothing. */}}
+{{- define "sharing-affinity.lockPreemption" -}}
+{{- $mode := .Values.operator.lockPreemption | default "off" }}
+{{- $extra := join " " .Values.operator.extraArgs }}
+{{- if and (ne $mode "off") (contains "--lock-preemption" $extra) }}
+{{- fail "operator.lockPreemption is set: remove --lock-preemption from operator.extraArgs" }}
+{{- end }}
+{{- $evicts := or (eq $mode "evict") (regexMatch "--lock-preemption[= ]evict" $extra) }}
+{{- if and $evicts (regexMatch "--pod-conditions[= ](?i:false)" $extra) }}
+{{- fail "the mode evict stores its plans in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
+{{- end }}
+{{- if ne $mode "off" }}{{ $mode }}{{ end }}
 {{- end }}
 
 {{- define "sharing-affinity.webhookArgs" -}}

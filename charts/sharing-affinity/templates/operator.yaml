@@ -354,6 +354,14 @@ rules:
   verbs:
   - create
   - patch
+{{- if eq (include "sharing-affinity.lockPreemption" .) "evict" }}
+- apiGroups:
+  - ''
+  resources:
+  - pods/eviction
+  verbs:
+  - create
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
