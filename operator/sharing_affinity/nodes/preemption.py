@@ -51,14 +51,14 @@ def victims_of(
     """Find the victims on a node where the pod does not fit now. ``None``: evictions do not help.
 
     All pods of lower priority are removed, and then as many as possible return. ``fits`` gets the pods that
-    stay and those that do not.
+    stay and those that do not. Before 1.38, no budget protects a pod without labels.
     """
     importance = _importance_then_uid if version >= V1_38 else _importance
     lower = sorted((other for other in load.pods.values() if other.priority < pod.priority), key=importance)
     evicted = {other.key: other for other in lower}
     if not lower or not fits(staying := load.without(evicted), lower):
         return None
-    protected = _protected(lower, budgets)
+    protected = _protected([other for other in lower if other.labels or version >= V1_38], budgets)
     for other in sorted(lower, key=lambda other: other.key not in protected):
         staying.add(evicted.pop(other.key))
         if not fits(staying, evicted.values()):
@@ -86,7 +86,7 @@ def _protected(pods: Iterable[Pod], budgets: Budgets) -> set[PodKey]:
     used: Counter[tuple[str, str]] = Counter()
     found = set()
     for pod in pods:
-        for budget in budgets(pod) if pod.labels else ():
+        for budget in budgets(pod):
             if pod.meta.name not in budget.disrupted:
                 key = (budget.meta.namespace, budget.meta.name)
                 used[key] += 1

@@ -8,6 +8,7 @@ from typing import Final
 from sharing_affinity.allocator import NodeError, Search, Solution
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import filters, ordinary
 from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.diagnosis import judge_node
@@ -97,12 +98,13 @@ class Attempt:
         usage = self.state.usage
         if not self.pod.preempts or node.name not in self.crowded or not usage.has_below(self.pod.priority):
             return None
+        budgets, version = self.state.surroundings.budgets, self.state.options.kubernetes_version
         return victims_of(
             self.pod,
             usage.load(node.name),
             lambda load, evicted: self._conflict(node, load, evicted) is None,
-            self.state.surroundings.budgets.of,
-            self.state.options.kubernetes_version,
+            budgets.guarding if version >= V1_38 else budgets.of,  # before, an empty selector selects no pod
+            version,
         )
 
     def search(self, node: Node) -> Solution | None:

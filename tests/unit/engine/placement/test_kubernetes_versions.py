@@ -276,6 +276,19 @@ def test_since_1_38_the_uid_decides_between_equal_victims():
     assert w.decide("pod").victims == (("default", "a"),)
 
 
+@pytest.mark.parametrize("selector", [{}, {"matchExpressions": [{"key": "app", "operator": "DoesNotExist"}]}])
+@pytest.mark.parametrize(("version", "node"), [(OLD, "node-a"), (NEW, "node-b")])
+def test_since_1_38_budgets_with_any_selector_protect_pods_without_labels(selector, version, node):
+    bare = o.pod("bare", namespace="shop", nodeName="node-a", resourceClaims=[], **o.cpu("8"))
+    del bare["metadata"]["labels"]
+    other = o.pod("other", nodeName="node-b", priority=1, resourceClaims=[], **o.cpu("8"))
+    budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": o.meta("all", "shop")}
+    budget |= {"spec": {"selector": selector}, "status": {"disruptionsAllowed": 0}}
+    w = nics(*o.equipped("node-b"), bare, other, budget, kubernetes_version=version)
+    w.show(o.claim("pod", "A"), o.pod("pod", priority=10, **o.cpu("4")))
+    assert w.decide("pod").node == node
+
+
 # --- upgrades ---
 
 
