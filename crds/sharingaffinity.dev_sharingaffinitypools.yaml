@@ -49,6 +49,10 @@ spec:
           type: integer
           description: Devices that take nothing new until their holders are gone (Unreconstructable or Unknown)
           jsonPath: .status.counts.blocked
+        - name: Closed
+          type: integer
+          description: Devices that are kept for a waiting pod
+          jsonPath: .status.counts.closed
         - name: Locks
           type: string
           description: Each lock with its number of holders, shortened
@@ -140,6 +144,11 @@ spec:
                       type: integer
                       format: int64
                       minimum: 0
+                    closed:
+                      description: Devices that are kept for a waiting pod, whatever their state. Absent if there are none.
+                      type: integer
+                      format: int64
+                      minimum: 0
                     holders:
                       type: integer
                       format: int64
@@ -169,6 +178,9 @@ spec:
                         description: Why the device is in this state.
                         type: string
                         maxLength: 1024
+                      closed:
+                        description: True if the device is kept for a waiting pod. Less important pods cannot join it.
+                        type: boolean
                       lock:
                         description: The value of each affinity key if the device is locked, cut to 256 characters.
                         type: object

@@ -124,6 +124,17 @@ spec:
             summary: 'The API server does not accept allocations: {{ $labels.outcome }}'
             description: The log of the operator has the answers of the API server.
             runbook: docs/troubleshooting.md#sharingaffinitywritesfail
+        - alert: SharingAffinityEvictionsFail
+          # Attempts come in bursts with long rests. A refusal by a PodDisruptionBudget is no failure.
+          expr: >-
+            sum(increase(sharing_affinity_evictions_total{outcome="failed"}[1h])) > 10
+            and sum(increase(sharing_affinity_evictions_total{outcome="evicted"}[1h])) == 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: The operator cannot evict holders for pods of higher priority
+            description: Run sharing-affinity doctor. The log of the operator has the answers of the API server.
+            runbook: docs/troubleshooting.md#sharingaffinityevictionsfail
         - alert: SharingAffinityAuditDifference
           expr: increase(sharing_affinity_audit_differences_total[1h]) > 0
           labels: {severity: critical}

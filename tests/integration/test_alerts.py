@@ -83,6 +83,16 @@ SharingAffinityWritesFail fires after 30m
     sharing_affinity_claim_writes_total{outcome="rejected"} 0+1x60
 SharingAffinityWritesFail is silent after 30m: conflicts are decided again
     sharing_affinity_claim_writes_total{outcome="conflict"} 0+1x60
+SharingAffinityEvictionsFail fires after 30m: one burst, then the device rests
+    sharing_affinity_evictions_total{outcome="failed"} 0x9 30 60x60
+    sharing_affinity_evictions_total{outcome="evicted"} 0x70
+SharingAffinityEvictionsFail is silent after 30m: others succeed
+    sharing_affinity_evictions_total{outcome="failed"} 0x9 30 60x60
+    sharing_affinity_evictions_total{outcome="evicted"} 0+1x70
+SharingAffinityEvictionsFail is silent after 30m: budgets refuse them
+    sharing_affinity_evictions_total{outcome="refused"} 0+30x70
+    sharing_affinity_evictions_total{outcome="failed"} 0x70
+    sharing_affinity_evictions_total{outcome="evicted"} 0x70
 SharingAffinityAuditDifference fires after 12m
     sharing_affinity_audit_differences_total 0x9 1x9
 SharingAffinityLateWakeups fires after 30m

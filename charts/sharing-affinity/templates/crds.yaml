@@ -241,6 +241,10 @@ spec:
       jsonPath: .status.counts.blocked
       name: Blocked
       type: integer
+    - description: Devices that are kept for a waiting pod
+      jsonPath: .status.counts.closed
+      name: Closed
+      type: integer
     - description: Each lock with its number of holders, shortened
       jsonPath: .status.summary
       name: Locks
@@ -343,6 +347,11 @@ spec:
                     format: int64
                     minimum: 0
                     type: integer
+                  closed:
+                    description: Devices that are kept for a waiting pod, whatever their state. Absent if there are none.
+                    format: int64
+                    minimum: 0
+                    type: integer
                   devices:
                     format: int64
                     minimum: 0
@@ -367,6 +376,9 @@ spec:
                       description: Capacity of the device.
                       maxProperties: 64
                       type: object
+                    closed:
+                      description: True if the device is kept for a waiting pod. Less important pods cannot join it.
+                      type: boolean
                     freeCapacity:
                       additionalProperties:
                         maxLength: 64

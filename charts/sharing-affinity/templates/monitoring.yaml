@@ -2054,6 +2054,185 @@ data:
               "sort": "desc"
             }
           }
+        },
+        {
+          "id": 26,
+          "type": "row",
+          "title": "Preemption of locks",
+          "collapsed": false,
+          "gridPos": {
+            "x": 0,
+            "y": 48,
+            "w": 24,
+            "h": 1
+          },
+          "panels": []
+        },
+        {
+          "id": 27,
+          "type": "timeseries",
+          "title": "Closed devices",
+          "description": "Devices that are kept for a waiting pod. Always 0 without --lock-preemption. sharing-affinity locks names the pods.",
+          "gridPos": {
+            "x": 0,
+            "y": 49,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(sharing_affinity_closed_devices and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "closed",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 28,
+          "type": "timeseries",
+          "title": "Closings",
+          "description": "Devices that were closed, and plans that ended before their pod got its devices. If most end as stalled, the holders do not leave, and closing does not help.",
+          "gridPos": {
+            "x": 8,
+            "y": 49,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "60 * sum(rate(sharing_affinity_closings_total[$__rate_interval]))",
+              "legendFormat": "closed",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "B",
+              "expr": "60 * sum by (reason) (rate(sharing_affinity_reopenings_total[$__rate_interval]))",
+              "legendFormat": "reopened: {{ "{{" }}reason}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "suffix:/min",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 29,
+          "type": "timeseries",
+          "title": "Evictions",
+          "description": "Requests to evict a holder. Refused: usually by a PodDisruptionBudget. Failed: the log of the operator has the answer of the API server.",
+          "gridPos": {
+            "x": 16,
+            "y": 49,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "60 * sum by (outcome) (rate(sharing_affinity_evictions_total[$__rate_interval]))",
+              "legendFormat": "{{ "{{" }}outcome}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "suffix:/min",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
         }
       ]
     }
@@ -2219,6 +2398,15 @@ spec:
         summary: 'The API server does not accept allocations: {{ "{{" }} $labels.outcome }}'
       expr: sum by (outcome) (rate(sharing_affinity_claim_writes_total{outcome=~"rejected|forbidden|unknown"}[10m])) > 0
       for: 10m
+      labels:
+        severity: warning
+    - alert: SharingAffinityEvictionsFail
+      annotations:
+        description: Run sharing-affinity doctor. The log of the operator has the answers of the API server.
+        runbook: docs/troubleshooting.md#sharingaffinityevictionsfail
+        summary: The operator cannot evict holders for pods of higher priority
+      expr: sum(increase(sharing_affinity_evictions_total{outcome="failed"}[1h])) > 10 and sum(increase(sharing_affinity_evictions_total{outcome="evicted"}[1h])) == 0
+      for: 5m
       labels:
         severity: warning
     - alert: SharingAffinityAuditDifference

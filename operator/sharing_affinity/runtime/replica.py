@@ -25,7 +25,15 @@ import structlog
 from sharing_affinity import __version__
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime import audit, mixed_keys, preflight, record_policy, server_version
+from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.runtime import (
+    audit,
+    eviction_right,
+    mixed_keys,
+    preflight,
+    record_policy,
+    server_version,
+)
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import RestoredError
@@ -120,6 +128,7 @@ class Replica:
         else:
             self.elector = Alone()
         self.feeds: list[Reflector] = []
+        self._eviction_right = eviction_right.EvictionRight()
         self.claims = ClaimsClient(self.login, lease=self.elector, feeds=self.feeds, failed=self.failed)
         pacer = Pacer(settings.qps, settings.burst)
         self._views_pacer = views_pacer = Pacer(
@@ -182,7 +191,8 @@ class Replica:
         return self.controller.obstacles() if self.elector.leading else ["it is just taking over"]
 
     def _forbidden(self) -> list[str]:
-        return [f"{verb} {feed.kind.resource}" for feed in self.feeds if (verb := feed.status.forbidden)]
+        reads = [f"{verb} {feed.kind.resource}" for feed in self.feeds if (verb := feed.status.forbidden)]
+        return [*reads, eviction_right.RIGHT] if self._eviction_right.missing else reads
 
     def feed(self, kind: Kind) -> Reflector:
         """The watch of a kind, in whatever version."""
@@ -247,6 +257,8 @@ class Replica:
         self._run(self.controller.run(), "controller")
         self._run(self.controller.lost_writes.run(), "lost writes")
         self._run(server_version.follow(self.client, self.controller.ask, kubernetes), "server version")
+        if self.settings.engine.lock_preemption is LockPreemption.EVICT:
+            self._run(self._eviction_right.follow(self.client), "eviction right")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")
         self._run(self.conditions.run(), "conditions")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from sharing_affinity.checks.doctor import cluster as doctor
+from sharing_affinity.checks.doctor import installation
+from sharing_affinity.runtime.leader.leader_report import Leader
 
 
 @pytest.mark.parametrize(
@@ -21,3 +23,17 @@ from sharing_affinity.checks.doctor import cluster as doctor
 )
 def test_cdi_support_of_container_runtimes(version: str, verdict: str) -> None:
     assert doctor.runtime(version, "node-a").verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("missing", "wrong"),
+    [
+        ((), []),
+        (("create pods/eviction",), ["eviction"]),
+        (("list services",), ["role"]),
+        (("list services", "create pods/eviction"), ["eviction", "role"]),
+    ],
+)
+def test_the_right_to_evict_is_a_check_of_its_own(missing, wrong):
+    findings = installation.operator(Leader("op", True, missing_permissions=missing))
+    assert [finding.check for finding in findings if finding.verdict == doctor.WRONG] == wrong

@@ -12,6 +12,7 @@ from sharing_affinity.api.names import VIEW_ROLE
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.inspection import leadership
 from sharing_affinity.manifests import admission
+from sharing_affinity.runtime import eviction_right
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
@@ -37,8 +38,11 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
         yield Finding("leader", WRONG, str(outage), outage.advice)
     else:
         yield Finding("leader", OK, f"{leader.identity} leads and allocates")
-    if leader.leads and leader.missing_permissions:
-        missing = ", ".join(leader.missing_permissions)
+    if leader.leads and eviction_right.RIGHT in leader.missing_permissions:
+        found = f"the operator has --lock-preemption=evict, but it may not: {eviction_right.RIGHT}"
+        yield Finding("eviction", WRONG, found, eviction_right.REMEDY)
+    missing = ", ".join(right for right in leader.missing_permissions if right != eviction_right.RIGHT)
+    if leader.leads and missing:
         found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
         yield Finding("role", WRONG, found, "apply the ClusterRole of the operator's version")
     if leader.leads and leader.version == __version__:

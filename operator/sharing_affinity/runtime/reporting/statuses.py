@@ -43,6 +43,9 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     }
     if locks.node:
         status["nodeName"] = locks.node
+    # Only if there are any: an older definition refuses the whole status because of the field.
+    if closed := sum(device.closed_for is not None for device in devices):
+        status["counts"]["closed"] = closed
     return status
 
 
@@ -112,11 +115,12 @@ def make_condition(kind: str, status: bool, reason: str, message: str) -> dict[s
 
 def _summary(device: DeviceLock) -> str:
     if not device.holders:
-        return ""
+        return f"{device.device} (closed)" if device.closed_for else ""
+    count = f"{len(device.holders)}, closed" if device.closed_for else len(device.holders)
     if device.state is DeviceState.LOCKED:
         lock = " ".join(f"{key}={cut(value, 40)}" for key, value in device.keys)
-        return f"{device.device} {lock} ({len(device.holders)})"
-    return f"{device.device} {device.state.value} ({len(device.holders)})"
+        return f"{device.device} {lock} ({count})"
+    return f"{device.device} {device.state.value} ({count})"
 
 
 def _listed(devices: Iterable[DeviceLock]) -> Iterator[dict[str, Any]]:
@@ -146,6 +150,8 @@ def _device(device: DeviceLock) -> dict[str, Any]:
             for holder in device.holders[:HOLDERS]
         ],
     }
+    if device.closed_for:
+        view["closed"] = True  # without the pod: more people may read pools than pods
     if device.reason:
         view["message"] = cut(device.reason, 1024)
     if device.state is DeviceState.LOCKED:

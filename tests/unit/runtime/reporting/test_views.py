@@ -186,6 +186,19 @@ def pool(**changes: Any) -> PoolLocks:
     return PoolLocks(**{**fields, **changes})
 
 
+def test_a_pool_view_shows_closed_devices_without_their_waiter() -> None:
+    devices = tuple(
+        dataclasses.replace(device, closed_for=("secret", "waiter")) for device in pool().devices[:2]
+    )
+    status = statuses.pool_status(pool(devices=(*devices, pool().devices[2])))
+
+    assert status["summary"] == "eth2 subnet=a (20, closed), eth10 Unreconstructable (1), eth1 (closed)"
+    assert status["counts"]["closed"] == 2
+    assert [device.get("closed") for device in status["devices"]] == [True, None, True]
+    assert "secret" not in str(status)
+    assert "waiter" not in str(status)
+
+
 def test_a_pool_view() -> None:
     status = statuses.pool_status(pool())
 
