@@ -37,8 +37,9 @@ class Preempting(World):
         entries = [{"name": "nic", "resourceClaimTemplateName": "nic"}]
         status = {"resourceClaimStatuses": [{"name": "nic", "resourceClaimName": name}]}
         claim = spec.pop("claim", {"requests": [o.request(slots=slots)]})
+        created = format_time(self.now - spec.pop("age", 0.0))
         spec = {"priority": priority, "resourceClaims": entries, **spec}
-        pod = o.pod(name, namespace=namespace, created=format_time(self.now), status=status, **spec)
+        pod = o.pod(name, namespace=namespace, created=created, status=status, **spec)
         pod["metadata"]["labels"] = labels or {}
         if owner:
             kind, _, controller = owner.partition("/")

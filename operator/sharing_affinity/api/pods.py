@@ -27,7 +27,7 @@ from sharing_affinity.api.node_features import read_needed
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.plans import StoredPlan, read_plan
 from sharing_affinity.api.reader import Fields, Reader, once, shared
-from sharing_affinity.api.reasons import PREEMPTION
+from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
 from sharing_affinity.api.refusals import Refusal, read_refusal
 from sharing_affinity.api.resources import Amounts, PodResources, read_resources
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector
@@ -108,6 +108,8 @@ class Pod:
     """Whether the pod ends by itself, as that of a Job does."""
     grace: int = 30
     plan: StoredPlan | None = None
+    told: bool = False
+    """Whether the operator has told the pod why it waits."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -123,7 +125,7 @@ def parse_pod(raw: object) -> Pod:
     root = Reader.document_of(raw, "Pod")
     spec, status, metadata = root.obj("spec"), root.obj("status"), root.obj("metadata")
     unsupported: list[str] = []
-    scheduled, refusal, plan = _conditions(status)
+    scheduled, refusal, plan, told = _conditions(status)
     labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
     resources, counts, host_ports, features = _read_containers(root)
     node_selector, tolerations = _read_node_rules(spec)
@@ -168,6 +170,7 @@ def parse_pod(raw: object) -> Pod:
         ends=spec.text("restartPolicy") in ("Never", "OnFailure") or spec.has("activeDeadlineSeconds"),
         grace=spec.integer("terminationGracePeriodSeconds", 30),
         plan=plan,
+        told=told,
     )
 
 
@@ -273,8 +276,8 @@ def _affinity(part: Reader) -> _Affinity:
     )
 
 
-def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None]:
-    scheduled, refusal, plan = False, None, None
+def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None, bool]:
+    scheduled, refusal, plan, told = False, None, None, False
     for condition in status.each("conditions"):
         kind = condition.data.get("type")
         if kind == "PodScheduled":
@@ -283,7 +286,9 @@ def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None
             refusal = read_refusal(message) if message else None
         elif kind == PREEMPTION:
             plan = read_plan(condition)
-    return scheduled, refusal, plan
+        elif kind == CLAIMS_ALLOCATED:
+            told = True
+    return scheduled, refusal, plan, told
 
 
 def _pod_group(spec: Reader) -> str:

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Final, TypeVar
 
 from sharing_affinity.allocator import Abort, Solution
@@ -126,11 +126,16 @@ class Admission:
         if (own is not None and not evicts) or _only_joins(attempt):
             return Changes()
         planner, like = self._planner(attempt, self._offset), likeness(state, pod.key)
-        if self._follows(attempt, planner, like, evicts=evicts) or not self._has_share(attempt):
+        ahead = list(self._serving(attempt, planner, like))
+        if (
+            (ahead and not evicts)
+            or any(plan.content.victims for plan in ahead)
+            or not self._has_share(attempt)
+        ):
             return Changes()
         self._offset += NODES
         option = planner.to_evict(Allowance(state, own)) if evicts else None
-        if own is not None and (option is None or not option.victims):
+        if (own is not None or ahead) and (option is None or not option.victims):
             return Changes()
         option = option or planner.to_close()
         displaced = None if option is None else self.displaced(pod, option.devices)
@@ -158,21 +163,16 @@ class Admission:
             self._state.pending.put(plan.waiter)
         return self._plans.end(plan)
 
-    def _follows(self, attempt: Attempt, planner: Planner, like: Hashable, *, evicts: bool) -> bool:
-        """Whether the plan of a pod further ahead serves this one as well."""
-        pod, nodes = attempt.pod, self._state.nodes
+    def _serving(self, attempt: Attempt, planner: Planner, like: Hashable) -> Iterator[Plan]:
+        """The plans of other pods that serve this one as well."""
+        pod, state = attempt.pod, self._state
         for plan in self._plans.by_pod.values():
-            if plan.waiter.key == pod.key:
-                continue
-            if plan.like == like:
-                return True
-            # A pod that may evict does not wait behind one that cannot.
-            ahead = rank(plan.waiter) < rank(pod) and (plan.content.victims or not evicts)
-            if ahead and plan.locks and plan.locks >= planner.locks and plan.content.node in nodes:
-                node = nodes[plan.content.node]
-                if filters.constraint(self._state, attempt.pod_claims, node, attempt.volumes) is None:
-                    return True
-        return False
+            if plan.like == like and plan.waiter.key != pod.key:
+                yield plan
+            elif plan.locks and plan.locks >= planner.locks and rank(plan.waiter) < rank(pod):
+                node = state.nodes.get(plan.content.node)
+                if node and filters.constraint(state, attempt.pod_claims, node, attempt.volumes) is None:
+                    yield plan
 
     def _has_share(self, attempt: Attempt) -> bool:
         """Whether the namespace may close one more device that the pod can use."""

@@ -59,7 +59,8 @@ def without(
     attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
 ) -> Solution | None:
     """Place a pod on a node as if holders and victims were gone. Raises `Abort`."""
-    state, gone = attempt.state, list(holders)
+    state, own = attempt.state, attempt.pod.key
+    gone = [holder for holder in holders if all(pod.key != own for pod in holder.pods)]
     pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
     if not attempt.fits_without(node, pods.values()):
         return None

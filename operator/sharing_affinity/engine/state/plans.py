@@ -22,10 +22,9 @@ from typing import Final
 
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.plans import StoredPlan
-from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.state.services import Services, service_of
+from sharing_affinity.engine.state.services import Services
 from sharing_affinity.engine.types import Changes, LockPreemption, Notice, Options, PodKey
 from sharing_affinity.locks import DeviceId, Ledger
 
@@ -89,18 +88,12 @@ class Plans:
             return None
         if plan.content.victims:
             return plan
-        if self._replaces(pod, plan):
+        if self.services.is_replacement(pod):
             return None
         if pod.priority < plan.waiter.priority:
             return plan
         early = now < plan.content.since + self._options.close_after and self._ledger.occupancy(device).holds
         return None if early or rank(pod) < rank(plan.waiter) else plan
-
-    def _replaces(self, pod: Pod, plan: Plan) -> bool:
-        if self.services.is_replacement(pod):
-            return True
-        # This process may not have seen the predecessor.
-        return service_of(pod) is not None and (parse_time(pod.meta.created) or 0.0) <= plan.restored_at
 
     def start_of(self, pod: Pod, now: float) -> float:
         """The start of a new plan. Conditions have whole seconds, and no two plans of a pod have the same."""

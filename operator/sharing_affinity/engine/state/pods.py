@@ -359,7 +359,12 @@ def _discard(pods: dict[ClaimKey, set[PodKey]], claim: ClaimKey, pod: PodKey) ->
 def _same_request(before: Pod, after: Pod) -> bool:
     """Whether nothing changed that a decision depends on. Conditions and annotations do not count."""
     same = replace(
-        after, meta=before.meta, scheduled=before.scheduled, refusal=before.refusal, plan=before.plan
+        after,
+        meta=before.meta,
+        scheduled=before.scheduled,
+        refusal=before.refusal,
+        plan=before.plan,
+        told=before.told,
     )
     return before.meta.deleting == after.meta.deleting and before == same
 

@@ -9,6 +9,7 @@ from collections import Counter
 from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.reader import parse_time
 
 MEMORY: Final = 900.0
 """Seconds for which a service is known after its last holder."""
@@ -29,9 +30,11 @@ class Services:
         self._holders: Counter[Service] = Counter()
         self._left: dict[Service, float] = {}
         """When each service lost its last holder, the earliest first."""
+        self._since = float("inf")
 
     def follow(self, before: Pod | None, after: Pod | None, now: float) -> None:
         """A pod has changed."""
+        self._since = min(self._since, now)
         was, now_is = (
             service_of(pod) if pod and pod.claims and pod.node_name else None for pod in (before, after)
         )
@@ -50,4 +53,7 @@ class Services:
 
     def is_replacement(self, pod: Pod) -> bool:
         service = service_of(pod)
-        return service in self._holders or service in self._left
+        if service is None or service in self._holders or service in self._left:
+            return service is not None
+        # No operator has judged this pod, and its predecessor may have ended before this one started.
+        return not pod.told and (parse_time(pod.meta.created) or 0.0) < self._since

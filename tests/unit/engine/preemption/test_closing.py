@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from harness import objects as o
-from harness.preempting import Preempting
+from harness.preempting import Preempting, budget
 
 JOB = {"restartPolicy": "Never"}
 WEB = {"owner": "ReplicaSet/web-1", "labels": {"pod-template-hash": "1"}}
@@ -84,10 +84,8 @@ def test_a_replacement_is_never_kept_out(old, new, restart):
     w.wait(2)
     w.end("old")
     if restart:
-        w.now += 1.0
         w.fail_over()
-        w.now -= 1.0  # it was created before the restart
-    assert w.start("new", "A", **new) == ["eth1"]
+    assert w.start("new", "A", age=2.0, **new) == ["eth1"]
     assert w.start("other", "A", owner="ReplicaSet/other") == []
     assert w.start("job", "A", owner="Job/batch") == []
 
@@ -159,9 +157,9 @@ def test_a_plan_ends_when_its_pod_is_gone_or_no_longer_fits():
     assert (w.closed(), w.devices("late")) == ({}, ["eth1"])
 
 
-def eight_locked_devices(**options):
+def eight_locked_devices(mode="close", **options):
     names = [f"eth{i}" for i in range(8)]
-    w = Preempting("close", *o.equipped("node-a", *names), **options)
+    w = Preempting(mode, *o.equipped("node-a", *names), **options)
     for name in names:
         w.start(name, name)
     return w
@@ -178,8 +176,10 @@ def test_a_namespace_closes_only_its_share_and_its_highest_priorities_get_it():
     assert set(w.closed().values()) == {"low-0", "high", "neighbour"}
 
 
-def test_pods_that_can_share_the_device_have_one_plan():
-    w = eight_locked_devices(closed_share=1.0)
+@pytest.mark.parametrize("mode", ["close", "evict"])
+def test_pods_that_can_share_the_device_have_one_plan(mode):
+    w = eight_locked_devices(mode, closed_share=1.0)
+    w.show(budget("all", 0, selector={}))
     for name, spec in (("first", {}), ("equal", {}), ("larger", {"slots": "2"})):
         w.start(name, "B", 1, **spec)
     ((device, waiter),) = w.closed().items()
@@ -210,3 +210,22 @@ def test_explain_names_the_setting_that_would_help():
     assert "--lock-preemption=close" in advice("off", 0)
     assert "--lock-preemption=evict" in advice("close", 10)
     assert advice("close", 0) is advice("evict", 10) is None
+
+
+def test_a_service_that_was_kept_out_stays_out_after_a_restart():
+    w = contended()
+    w.start("web", "A", **WEB)
+    told = {"type": "sharingaffinity.dev/ClaimsAllocated", "status": "False"}
+    w.change(("default", "web"), "status", conditions=[told])
+    w.wait(2)
+    w.fail_over()
+    w.wait(2)
+    assert (w.closed(), w.devices("web")) == ({"eth1": "waiter"}, [])
+
+
+def test_a_pod_does_not_wait_for_the_end_of_its_own_claim():
+    w = Preempting("close")
+    w.place("shared", "A")
+    w.show(o.claim("second", "B"), o.pod("waiter", ["shared", "second"], priority=10))
+    w.wait(2)
+    assert w.closed() == {}
