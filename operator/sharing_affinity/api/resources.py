@@ -49,7 +49,7 @@ def read_resources(
     requests = _requests(spec, status, _NOTHING, version)
     scored = _requests(spec, status, _UNSTATED, version)
     pending = bound = (scored.get("cpu", 0), scored.get("memory", 0))
-    if _pod_level(spec):
+    if version < V1_38 and _pod_level(spec):
         # In the sum of a node, one request for a resource is enough for such a pod.
         bound = (requests.get("cpu", pending[0]), requests.get("memory", pending[1]))
     return PodResources({name: amount for name, amount in requests.items() if amount}, pending, bound)

@@ -7,6 +7,7 @@ from harness import objects as o
 from harness.worlds import World, nics
 
 from sharing_affinity.api import BadObject, KubernetesVersion, parse_pod, parse_slice
+from sharing_affinity.api.pods import counted_by
 from sharing_affinity.engine import Placed
 
 OLD, NEW = KubernetesVersion(1, 37), KubernetesVersion(1, 38)
@@ -242,6 +243,14 @@ def test_the_resources_that_devices_take_count_for_their_pod():
     extra = [{"containerName": name, "requests": {"cpu": cpu}} for name, cpu in (("main", "1"), ("", "4"))]
     pod = parse_pod(o.pod("pod", status={"extraNodeAllocatableResources": extra}, **o.cpu("2")))
     assert pod.requests == {"cpu": 6000}
+
+
+def test_since_1_38_a_container_without_a_request_counts_in_scores_beside_pod_level_requests():
+    containers = [*o.cpu("1")["containers"], {"name": "helper"}]
+    pod = parse_pod(
+        o.pod("pod", nodeName="node-a", containers=containers, resources={"requests": {"memory": "1"}})
+    )
+    assert [counted_by(pod, version).scored_requests for version in (OLD, NEW)] == [(1000, 1), (1100, 1)]
 
 
 def test_since_1_38_the_overhead_in_the_status_of_a_pod_counts_once():
