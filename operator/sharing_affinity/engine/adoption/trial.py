@@ -12,7 +12,7 @@ from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine.core import Engine
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.state.device_index import NotReady, Signature, signature
-from sharing_affinity.engine.types import Decision, Gone, LockPreemption, Placed, Reason
+from sharing_affinity.engine.types import Changes, Decision, Gone, LockPreemption, Placed, Reason
 
 _NOW: Final = 0.0
 ANY_POD: Final = parse_pod(
@@ -61,9 +61,9 @@ class Trial(Engine):
                     self.take(kind, parse_taint_rule(fence_of(driver, "")))
         self.finish()
 
-    def take(self, kind: str, view: object) -> None:
+    def take(self, kind: str, view: object, now: float = _NOW) -> Changes:
         self.check_time()
-        self.state.take(kind, view, _NOW)
+        return self.state.take(kind, view, now)
 
     def drop(self, kind: str, view: Claim | Pod) -> None:
         self.state.observe(Gone(kind, *view.key, view.meta.uid), _NOW)

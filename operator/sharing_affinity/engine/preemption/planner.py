@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Solution
 from sharing_affinity.api import KeyMap, Node, Pod
+from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
@@ -245,8 +246,9 @@ class Planner:
         load = Load()
         for pod in able:
             load.add(pod)
+        # Since 1.38, kube-scheduler applies budgets to the same pods as the Eviction API.
         found = victims_of(
-            self._pod, load, lambda _, gone: self._try(node, ending, gone) is not None, allowance.of
+            self._pod, load, lambda _, gone: self._try(node, ending, gone) is not None, allowance.of, V1_38
         )
         if found is not None and found.pods:
             yield found.pods

@@ -18,22 +18,22 @@ def held(*priorities, objects=(), **spec):
     w = Preempting("evict")
     w.show(*objects)
     for number, priority in enumerate(priorities):
-        w.start(f"h{number}", "A", priority, **spec)
+        w.start(f"pod-{number}", "A", priority, **spec)
     return w
 
 
 def test_all_holders_are_evicted_their_replacements_stay_out_and_the_waiter_gets_the_device():
     w = held(1, 2, owner="ReplicaSet/web")
     w.start("waiter", "B", 10, namespace="other")
-    assert sorted(w.evicted) == ["h0", "h1"]
+    assert sorted(w.evicted) == ["pod-0", "pod-1"]
     assert w.start("replacement", "A", 1, owner="ReplicaSet/web") == []
     assert w.start("equal", "A", 10) == []
-    w.end("h0")
+    w.end("pod-0")
     assert w.devices("waiter", "other") == [], "a pod that ends may still use the device"
-    w.end("h1")
+    w.end("pod-1")
     assert w.locks() == {"eth1": "subnet=B"}
     message = "evicted to free device node-a/eth1 for a pod of another namespace, which has a higher priority"
-    assert w.events == [("EvictedFromDevice", name, message) for name in ("h0", "h1")]
+    assert w.events == [("EvictedFromDevice", name, message) for name in ("pod-0", "pod-1")]
 
 
 def test_the_cheapest_device_has_the_lowest_top_priority_then_the_fewest_victims():
@@ -113,7 +113,7 @@ def test_a_closing_turns_into_evictions_when_the_budget_allows():
     w.start("waiter", "B", 10)
     w.show(budget("pdb", 2))
     w.wait(14)
-    assert sorted(w.evicted) == ["h0", "h1"]
+    assert sorted(w.evicted) == ["pod-0", "pod-1"]
 
 
 def test_two_plans_do_not_count_on_one_budget():
@@ -138,7 +138,7 @@ def test_nothing_is_evicted_before_the_plan_is_stored():
 
 def test_a_refusal_is_repeated_until_the_deadline_and_then_reported():
     w = held(1, 1, objects=[budget("pdb", 2)], **GUARDED)
-    w.refusing = {"h0"}
+    w.refusing = {"pod-0"}
     w.start("waiter", "B", 10)
     w.start("late", "A")
     w.wait(110)
@@ -148,17 +148,17 @@ def test_a_refusal_is_repeated_until_the_deadline_and_then_reported():
     assert [event[:2] for event in w.events] == [("EvictionRefused", "waiter")]
     w.refusing = set()
     w.wait(310)
-    assert sorted(w.evicted) == ["h0", "h1", "late"], "the first plan had evicted nobody"
+    assert sorted(w.evicted) == ["late", "pod-0", "pod-1"], "the first plan had evicted nobody"
 
 
 def test_a_refusal_that_ends_in_time():
     w = held(1, 1)
-    w.refusing = {"h1"}
+    w.refusing = {"pod-1"}
     w.start("waiter", "B", 10)
     w.wait(60)
     w.refusing = set()
     w.wait(2)
-    assert w.evicted == ["h0", "h1"]
+    assert w.evicted == ["pod-0", "pod-1"]
 
 
 @pytest.mark.parametrize("turns", range(8))
