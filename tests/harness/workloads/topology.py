@@ -43,6 +43,12 @@ def required_spread_of_36_replicas(stage):
 
 @workload
 def spread_with_an_empty_selector(stage):
+    """The selector counts no pod. Since Kubernetes 1.38 it counts all pods, so the second one waits."""
     (node,) = stage.nodes(1)
     stage.node("without-nics", labels={ZONE: "z1"})
-    assert stage.start("web", 3, topologySpreadConstraints=[{**EVEN, "labelSelector": {}}]) == [node] * 3
+    spread = {"topologySpreadConstraints": [{**EVEN, "labelSelector": {}}]}
+    if stage.cluster.kubernetes == "1.38":
+        assert stage.start("web", **spread) == [node]
+        stage.refused(stage.add_pod("web", **spread))
+    else:
+        assert stage.start("web", 3, **spread) == [node] * 3
