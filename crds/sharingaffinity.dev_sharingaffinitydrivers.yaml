@@ -78,9 +78,9 @@ spec:
                   enum: [Last]
                 sharingAffinity:
                   description: |-
-                    The affinity keys of all pools of the driver. A claim must supply every one that has no default.
-                    With an empty list the operator allocates the devices without keys, so that one claim can combine
-                    them with devices that have some.
+                    The affinity keys of all pools of the driver. A claim must supply every one that has no default
+                    and is not preferred. With an empty list the operator allocates the devices without keys, so that
+                    one claim can combine them with devices that have some.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [name]
@@ -127,6 +127,11 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
+                      preferred:
+                        description: |-
+                          If true, the key only orders devices: those whose holders have the claim's value come first.
+                          It is no part of the lock, and neither a missing value nor an error stops an allocation.
+                        type: boolean
             status:
               description: What the operator found.
               type: object

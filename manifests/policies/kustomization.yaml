@@ -6,3 +6,4 @@ resources:
   - record.yaml
   - removal.yaml
   - rules.yaml
+  - strategy.yaml

@@ -17,6 +17,9 @@ A SharingAffinityDriver can change two of these rules. With ``default``, a key w
 With ``configPrecedence: Last``, an extractor reads only the last config of its API group and kind, where the
 claim's configs follow those of the DeviceClass. Earlier configs give neither values nor errors.
 
+A preferred key follows the same rules, but alone and with a cost limit of its own. Whatever would be an error
+leaves it without a value. :func:`extract` ignores preferred keys, so they never affect a lock.
+
 An expression reads the config as ``parameters``, upstream's name for it, or as ``object``, the KEP's.
 """
 
@@ -93,6 +96,14 @@ class SliceError:
 
 
 Extraction = Extracted | Unsatisfied | ClaimError | SliceError
+
+
+@dataclass(frozen=True, slots=True)
+class Preferred:
+    """The preferred keys that have a value, and the extractors that failed."""
+
+    keys: KeyMap
+    failures: tuple[Failure, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,6 +248,23 @@ def extract(
     Errors of the slice come before errors of the claim, and those before strict gating. All evaluations
     together may cost :data:`sharing_affinity.api.names.POOL_COST_BUDGET`.
     """
+    return _merge([extractor for extractor in extractors if not extractor.preferred], configs, evaluator)
+
+
+def extract_preferred(
+    extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], evaluator: Evaluator
+) -> Preferred:
+    """Run each of ``extractors`` alone over ``configs`` (already in scope)."""
+    outcomes = [_merge([extractor], configs, evaluator) for extractor in extractors]
+    return Preferred(
+        tuple(sorted(pair for found in outcomes if isinstance(found, Extracted) for pair in found.keys)),
+        tuple(failure for found in outcomes if isinstance(found, SliceError) for failure in found.failures),
+    )
+
+
+def _merge(
+    extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], evaluator: Evaluator
+) -> Extraction:
     slice_errors: list[tuple[str, str, str]] = []
     claim_errors: list[ClaimError] = []
     keys: dict[str, str] = {}

@@ -6,8 +6,8 @@
         kind: NICConfig
         expression: parameters.subnetID
 
-The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``default`` in
-its entries, and ``configPrecedence`` beside them. Every mistake is reported with its line.
+The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``default`` and
+``preferred`` in its entries, and ``configPrecedence`` beside them. Every mistake is reported with its line.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ import yaml
 
 from sharing_affinity.api import Extractor, names
 from sharing_affinity.api.cost_advice import cost_advice
-from sharing_affinity.api.extractors import ANY, DEFAULT, LAST, PRECEDENCE, extractor_problems
+from sharing_affinity.api.extractors import ANY, DEFAULT, LAST, PRECEDENCE, PREFERRED, extractor_problems
 from sharing_affinity.extraction import CelEvaluator
 
 FIELD = "sharingAffinity"
@@ -67,7 +67,7 @@ def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterato
     precedence = fields.pop(PRECEDENCE, None) if of_driver else None
     if precedence is not None and precedence.value != LAST:
         yield _line(precedence), f"{PRECEDENCE}: must be {LAST}"
-    optional = ("apiGroup", "kind", DEFAULT) if of_driver else ("apiGroup", "kind")
+    optional = ("apiGroup", "kind", DEFAULT, PREFERRED) if of_driver else ("apiGroup", "kind")
     if fields.keys() != {FIELD} or not isinstance(entries, yaml.SequenceNode) or not entries.value:
         yield _line(root), f"the file needs one field, {FIELD}: a list of name and expression"
         return
@@ -78,13 +78,15 @@ def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterato
                 _line(entry),
                 f"an entry needs the fields name and expression, and can have {', '.join(optional)}",
             )
+        elif (preferred := fields.pop(PREFERRED, None)) is not None and _flag(preferred) is None:
+            yield _line(preferred), f"{PREFERRED}: must be true or false"
         elif wrong := [name for name, value in fields.items() if value.tag != "tag:yaml.org,2002:str"]:
             yield _line(fields[wrong[0]]), f"{wrong[0]}: must be a string; put it in quotes"
         else:
             texts = {field: value.value for field, value in fields.items()}
-            scope = texts.get("apiGroup", ANY), texts.get("kind", ANY)
-            rules = texts.get(DEFAULT, ""), precedence is not None
-            found[_line(entry)] = Extractor(texts["name"], texts["expression"], *scope, *rules)
+            group, kind = texts.get("apiGroup", ANY), texts.get("kind", ANY)
+            rules = texts.get(DEFAULT, ""), precedence is not None, bool(_flag(preferred))
+            found[_line(entry)] = Extractor(texts["name"], texts["expression"], group, kind, *rules)
 
 
 def _extractor_problems(found: dict[int, Extractor]) -> Iterator[tuple[int, str]]:
@@ -115,6 +117,13 @@ def _fields(node: Any) -> dict[str, yaml.Node]:
         return {}
     fields = {str(key.value): value for key, value in node.value}
     return fields if len(fields) == len(node.value) else {}
+
+
+def _flag(node: Any) -> bool | None:
+    """The value of a boolean; None for anything else."""
+    if not isinstance(node, yaml.ScalarNode) or node.tag != "tag:yaml.org,2002:bool":
+        return None
+    return yaml.SafeLoader.bool_values.get(node.value.lower())
 
 
 def _line(node: Any) -> int:

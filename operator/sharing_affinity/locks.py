@@ -45,6 +45,8 @@ class Hold:
     consumed: Mapping[str, Quantity]
     keys: KeyMap | None
     doubt: str = ""
+    preferred: KeyMap = ()
+    """The claim's values of preferred keys. They are no part of the lock."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +60,10 @@ class Occupancy:
     dedicated: bool
     shared: bool
     consumed: Mapping[str, Quantity]
+
+    def preferred(self) -> set[tuple[str, str]]:
+        """The preferred keys of all holders, with their values."""
+        return {pair for hold in self.holds for pair in hold.preferred}
 
 
 FREE = Occupancy((), LockState.CLEAN, (), "", False, False, {})
@@ -180,6 +186,13 @@ class Ledger:
 
     def devices_of(self, uid: str) -> tuple[DeviceId, ...]:
         return self._by_claim.get(uid, ())
+
+    def locks_set_by(self, uid: str) -> Iterator[tuple[str, KeyMap]]:
+        """Driver and keys of the locked devices that only this claim holds."""
+        for index, device in enumerate(self.devices_of(uid)):
+            holds = self._by_device[device]
+            if (keys := holds[uid, index].keys) and all(holder == uid for holder, _ in holds):
+                yield device[0], keys
 
     def claims_in(self, pool: tuple[str, str]) -> tuple[str, ...]:
         """UIDs of the claims that hold devices of a pool."""

@@ -86,6 +86,8 @@ class Pool:
     listed: tuple[PoolDevice, ...]
     members: tuple[ResourceSlice, ...]
     node_name: str
+    preferred: tuple[Extractor, ...] = ()
+    """The extractors of preferred keys. They are not among ``extractors``, and never make a pool invalid."""
 
     @property
     def id(self) -> PoolId:
@@ -213,6 +215,9 @@ def validate(
     )
     own = bool(all_metadata) or any(s.extractors for s in all_slices)
     declared = declared if tainted and not own else None
+    preferred = declared.preferred if declared is not None else ()
+    if declared is not None and preferred:
+        declared = replace(declared, extractors=declared.required)
     owners: Sequence[_Owner] = members if any(s.extractors for s in members) else newest
     facts = _Facts(
         members=tuple(members),
@@ -251,6 +256,7 @@ def validate(
         listed=facts.devices,
         members=facts.members,
         node_name=node_names.pop() if len(node_names) == 1 else "",
+        preferred=preferred,
     )
 
 

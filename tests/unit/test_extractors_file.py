@@ -62,3 +62,13 @@ def test_only_a_list_for_a_sharing_affinity_driver_has_default_and_precedence() 
         extractors_file.parse(f"{GOOD}    default: blue\n", "f")
     with pytest.raises(extractors_file.FileError, match="f:1: configPrecedence: must be Last"):
         extractors_file.parse(text.replace("Last", "First"), "f", of_driver=True)
+
+
+def test_only_a_list_for_a_sharing_affinity_driver_has_preferred_keys() -> None:
+    for value in (True, False):
+        (found,) = extractors_file.parse(f"{GOOD}    preferred: {str(value).lower()}\n", of_driver=True)
+        assert found.preferred is value
+    with pytest.raises(extractors_file.FileError, match="f:5: preferred: must be true or false"):
+        extractors_file.parse(f'{GOOD}    preferred: "true"\n', "f", of_driver=True)
+    with pytest.raises(extractors_file.FileError, match="f:2: an entry needs"):
+        extractors_file.parse(f"{GOOD}    preferred: true\n", "f")

@@ -70,9 +70,9 @@ spec:
                 type: string
               sharingAffinity:
                 description: |-
-                  The affinity keys of all pools of the driver. A claim must supply every one that has no default.
-                  With an empty list the operator allocates the devices without keys, so that one claim can combine
-                  them with devices that have some.
+                  The affinity keys of all pools of the driver. A claim must supply every one that has no default
+                  and is not preferred. With an empty list the operator allocates the devices without keys, so that
+                  one claim can combine them with devices that have some.
                 items:
                   properties:
                     apiGroup:
@@ -113,6 +113,11 @@ spec:
                       minLength: 1
                       pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?$
                       type: string
+                    preferred:
+                      description: |-
+                        If true, the key only orders devices: those whose holders have the claim's value come first.
+                        It is no part of the lock, and neither a missing value nor an error stops an allocation.
+                      type: boolean
                   required:
                   - name
                   - expression

@@ -38,6 +38,49 @@ spec:
   reinvocationPolicy: Never
 ---
 apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-strategy-templates
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: '''sharingaffinity.dev/strategy'' in object.metadata.?labels.orValue({}) && !(''sharingaffinity.dev/strategy'' in object.spec.?metadata.?labels.orValue({}))'
+    name: only-the-template-has-the-label
+  - expression: oldObject == null || 'sharingaffinity.dev/strategy' in oldObject.spec.?metadata.?labels.orValue({})
+    name: the-spec-can-have-it
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - resourceclaimtemplates
+      scope: '*'
+  mutations:
+  - applyConfiguration:
+      expression: |-
+        Object{spec: Object.spec{metadata: Object.spec.metadata{labels: {
+
+          'sharingaffinity.dev/strategy': string(object.metadata.labels['sharingaffinity.dev/strategy'])}}}}
+    patchType: ApplyConfiguration
+  reinvocationPolicy: Never
+---
+apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
 metadata:
   name: sharing-affinity-restored-claims
@@ -51,6 +94,21 @@ metadata:
   {{- end }}
 spec:
   policyName: sharing-affinity-restored-claims
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-strategy-templates
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-strategy-templates
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -450,6 +508,49 @@ spec:
     name: keepsRule
 ---
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-strategy
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - resourceclaims
+      - resourceclaimtemplates
+      scope: '*'
+  validations:
+  - expression: variables.unchanged || variables.strategy in ['CanSetLock', 'NeverSetLock']
+    messageExpression: '''the label sharingaffinity.dev/strategy has the unknown value "'' + string(variables.strategy) + ''"; use NeverSetLock or CanSetLock'''
+  - expression: variables.unchanged || (oldObject == null && !variables.own.hasValue()) || variables.own.orValue('CanSetLock') == variables.strategy
+    messageExpression: '''the claims of this template have the strategy '' + string(variables.strategy) + '', and its spec is immutable; to change the label sharingaffinity.dev/strategy, recreate the template with one value'''
+  variables:
+  - expression: object.metadata.?labels[?'sharingaffinity.dev/strategy']
+    name: own
+  - expression: oldObject != null && oldObject.metadata.?labels[?'sharingaffinity.dev/strategy'] == variables.own
+    name: unchanged
+  - expression: '(request.kind.kind == ''ResourceClaim'' ? variables.own : object.spec.?metadata.?labels[?''sharingaffinity.dev/strategy'']) .orValue(oldObject == null ? variables.own.orValue(''CanSetLock'') : ''CanSetLock'')'
+    name: strategy
+---
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: sharing-affinity-fence-claims
@@ -588,4 +689,21 @@ spec:
   policyName: sharing-affinity-removal
   validationActions:
   - Warn
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-strategy
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-strategy
+  validationActions:
+  - Deny
 {{- end }}

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Quantity, RequestSpec
@@ -68,6 +69,9 @@ Requests = tuple[tuple[tuple[Leaf, ...], ...], ...]
 RequestKeys = Mapping[tuple[tuple[str, str], int, str], Extraction | Withheld]
 """The affinity keys of each request, by pool, claim and request name."""
 
+PreferredKeys = Mapping[tuple[str, str, str], KeyMap]
+"""The preferred keys that have values, by driver, UID of the claim and request name."""
+
 
 class Chosen(NamedTuple):
     """A device that a request gets. ``share``: the allocation result needs a share ID."""
@@ -87,6 +91,8 @@ class Solution(NamedTuple):
     selected: Mapping[tuple[int, int], Leaf]
     new_locks: int
     reused: int
+    agreement: int = 0
+    """The points of all chosen devices for preferred keys."""
 
 
 class Problem(NamedTuple):
@@ -107,6 +113,13 @@ class Problem(NamedTuple):
     node_features: frozenset[str] = frozenset()
     closed: Collection[DeviceId] = ()
     """The devices that are kept for other pods."""
+    preferred: PreferredKeys = MappingProxyType({})
+    spare: bool = False
+    """Whether a preferred key may take a clean device: see :mod:`preference`."""
+
+    def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:
+        """The preferred keys of a request for the driver of a device."""
+        return self.preferred.get((candidate.id[0], self.claims[leaf.claim].meta.uid, leaf.name), ())
 
     def lacks_feature_for(self, candidate: Candidate) -> bool:
         """Whether the device has skipNodeOperations, and the kubelet does not know this field."""

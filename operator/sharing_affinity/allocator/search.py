@@ -2,23 +2,25 @@
 
 A device is refused for its lock in `Search._lock`. A device of an affinity pool is accepted only if the claim
 has a value for every key, and the device is clean or locked to the same values. Both existing claims and the
-devices that this search has chosen so far lock a device. Requests for admin access skip the check.
+devices that this search has chosen so far lock a device. Requests for admin access skip the check. A claim
+that only joins locks gets no clean device, unless the device has no keys and so no lock.
 
 The search tries claims, requests, alternatives and devices in order. Each device of a request comes after the
 one before; each request starts with the first device again. The first complete solution wins. Only the
 transaction changes the state of the search, so leaving a branch is one ``undo``.
 
 With packing, a request tries devices with a compatible lock first, then the others, each in upstream's order.
+Preferred keys refine that order (:mod:`preference`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, auto
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from typing import Final
 
-from sharing_affinity.allocator import capacity, constraints
+from sharing_affinity.allocator import capacity, constraints, preference
 from sharing_affinity.allocator.capacity import CapacityError, Demand
 from sharing_affinity.allocator.model import Abort, Candidate, Chosen, Leaf, NodeError, Problem, Solution
 from sharing_affinity.allocator.transaction import Transaction
@@ -75,7 +77,18 @@ class Search:
         results = tuple(map(tuple, self._results))
         taken = {c.candidate.id for r in results for c in r if c.keys}
         reused = sum(self._ledger.occupancy(device).state is LockState.LOCKED for device in taken)
-        return Solution(results, dict(self._selected), len(taken) - reused, reused)
+        points = self._agreement() if self._problem.preferred else 0
+        return Solution(results, dict(self._selected), len(taken) - reused, reused, points)
+
+    def _agreement(self) -> int:
+        return sum(
+            preference.agreement(
+                self._problem.preferred_by(chosen.leaf, chosen.candidate),
+                self._ledger.occupancy(chosen.candidate.id).preferred(),
+            )
+            for results in self._results
+            for chosen in results
+        )
 
     def _check_undone(self) -> None:
         """A failed search leaves no tentative state. Anything left is a defect that would give wrong
@@ -146,7 +159,30 @@ class Search:
                 packed.append(candidate)
             else:
                 others.append(candidate)
-        return (*packed, *others)
+        return self._by_preference(leaf, packed, others) if self._problem.preferred else (*packed, *others)
+
+    def _by_preference(
+        self, leaf: Leaf, packed: list[Candidate], others: list[Candidate]
+    ) -> tuple[Candidate, ...]:
+        """Order devices by the preferred keys of their holders, including those that this search chose."""
+        problem = self._problem
+        chosen = [one for results in self._results for one in results]
+
+        def rank(candidate: Candidate) -> tuple[int, int]:
+            present = self._ledger.occupancy(candidate.id).preferred()
+            present.update(
+                *(
+                    problem.preferred_by(one.leaf, candidate)
+                    for one in chosen
+                    if one.candidate.id == candidate.id
+                )
+            )
+            points = preference.agreement(problem.preferred_by(leaf, candidate), present)
+            return preference.rank(points, 0, spare=problem.spare)
+
+        clean = preference.rank(0, 1, spare=problem.spare)
+        ranked = [(rank(candidate), candidate) for candidate in packed] + [(clean, c) for c in others]
+        return tuple(candidate for _, candidate in sorted(ranked, key=itemgetter(0)))
 
     def _is_locked_to(self, keys: KeyMap, device: DeviceId) -> bool:
         """Whether claims or this search have locked a device to exactly these keys."""
@@ -272,6 +308,8 @@ class Search:
             return None
         tentative = self._locks.get(candidate.id)
         if tentative is None:
+            if self._problem.claims[leaf.claim].only_joins and extraction.keys and not occupancy.holds:
+                return None
             self._tx.put(self._locks, candidate.id, extraction.keys)
         elif tentative != extraction.keys:
             return None

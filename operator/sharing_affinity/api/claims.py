@@ -24,6 +24,8 @@ from sharing_affinity.api.record import Record
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.taints import Toleration, read_toleration
 
+_STRATEGIES: Final = (names.CAN_SET_LOCK, names.NEVER_SET_LOCK)
+
 
 @dataclass(frozen=True, slots=True)
 class RequestSpec:
@@ -131,6 +133,8 @@ class Claim:
     """Whether the claim has a record annotation, valid or not."""
     only_joins: bool = False
     """The strategy NeverSetLock: the claim gets only devices that are locked to its keys already."""
+    unknown_strategy: str | None = None
+    """The value of the strategy label, if it names no strategy."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -144,6 +148,7 @@ def parse_claim(raw: object) -> Claim:
     spec = _read_spec(root.obj("spec"))
     annotations = metadata.text_map("annotations")
     text = annotations.get(names.RECORD_ANNOTATION)
+    strategy = metadata.obj("labels").data.get(names.STRATEGY_LABEL, names.CAN_SET_LOCK)
     return Claim(
         meta=read_meta(root),
         owner_pod=_owner_pod(metadata),
@@ -157,7 +162,8 @@ def parse_claim(raw: object) -> Claim:
         unsupported=spec.unsupported,
         finalizers=tuple(map(shared, metadata.texts("finalizers"))),
         annotated=text is not None,
-        only_joins=metadata.obj("labels").data.get(names.STRATEGY_LABEL) == names.NEVER_SET_LOCK,
+        only_joins=strategy == names.NEVER_SET_LOCK,
+        unknown_strategy=None if strategy in _STRATEGIES else str(strategy),
     )
 
 

@@ -33,6 +33,15 @@ class AffinityDriver:
     extractors: tuple[Extractor, ...]
     unsupported: tuple[str, ...] = ()
 
+    @property
+    def required(self) -> tuple[Extractor, ...]:
+        """The extractors of the lock."""
+        return tuple(extractor for extractor in self.extractors if not extractor.preferred)
+
+    @property
+    def preferred(self) -> tuple[Extractor, ...]:
+        return tuple([extractor for extractor in self.extractors if extractor.preferred])
+
 
 def parse_metadata_slice(raw: object) -> MetadataSlice:
     """A SharingAffinitySlice. Raises :class:`BadObject`."""

@@ -6,7 +6,8 @@ An extractor reads only configs of its ``apiGroup`` and ``kind``; ``*``, the def
 of the KEP has neither field: there the expression tells configs apart.
 
 A SharingAffinityDriver describes a driver that was written without sharing affinity. So it can also say what
-the driver does without a config (``default``), and with several (``configPrecedence``).
+the driver does without a config (``default``), and with several (``configPrecedence``). With
+``preferred``, a key only orders devices.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ ANY: Final = "*"
 FIELDS: Final = ("name", "apiGroup", "kind", "expression")
 DEFAULT: Final = "default"
 PRECEDENCE: Final = "configPrecedence"
+PREFERRED: Final = "preferred"
 LAST: Final = "Last"
 MAX_DEFAULT: Final = 1024
 MAX_NAME: Final = 63
@@ -46,6 +48,8 @@ class Extractor:
     """The value if no config gives one."""
     last_only: bool = False
     """Only the last config of the extractor's group and kind counts."""
+    preferred: bool = False
+    """The key orders devices, and is no part of the lock."""
 
     def reads(self, parameters: Mapping[str, Any]) -> bool:
         """Whether a config with these parameters is of the extractor's group and kind, in any version."""
@@ -59,7 +63,8 @@ class Extractor:
         fields = {"apiGroup": self.api_group, "kind": self.kind}
         chosen = {name: value for name, value in fields.items() if value != ANY}
         default = {DEFAULT: self.default} if self.default else {}
-        return {"name": self.name, **chosen, "expression": self.expression, **default}
+        preferred = {PREFERRED: True} if self.preferred else {}
+        return {"name": self.name, **chosen, "expression": self.expression, **default, **preferred}
 
 
 def read_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
@@ -73,7 +78,12 @@ def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extrac
     if precedence not in ("", LAST):
         unsupported.append(f"{spec.at(PRECEDENCE)}: {precedence}")
     return tuple(
-        replace(_read(entry, unsupported, DEFAULT), default=entry.text(DEFAULT), last_only=precedence == LAST)
+        replace(
+            _read(entry, unsupported, DEFAULT, PREFERRED),
+            default=entry.text(DEFAULT),
+            last_only=precedence == LAST,
+            preferred=entry.flag(PREFERRED),
+        )
         for entry in spec.each("sharingAffinity")
     )
 

@@ -170,6 +170,11 @@ class Cause(Enum):
         "recreate it with one value",
         Actor.OWNER,
     )
+    UNKNOWN_STRATEGY = (
+        'claim {claim} has the unknown value "{strategy}" in its label sharingaffinity.dev/strategy',
+        "set it to NeverSetLock or CanSetLock, also in the claim's template",
+        Actor.OWNER,
+    )
     UNSUPPORTED_CLAIM = (
         "claim {claim} uses {field}, which this version does not support",
         "leave it out, or use devices without sharing affinity",
@@ -316,6 +321,13 @@ class Cause(Enum):
         "device is closed for a pod that has a higher priority or has waited longer",
         "wait until that pod has its device, or add devices",
         Actor.NOBODY,
+    )
+    NO_LOCK = (
+        "device is not locked to the claim's values of sharing affinity key {keys}, and the claim has the "
+        "strategy NeverSetLock",
+        "start a pod with the same values that may set the lock, or remove the label "
+        "sharingaffinity.dev/strategy from the claim",
+        Actor.OWNER,
     )
     LOCKED = (
         "device is locked to other values of sharing affinity key {keys}",
@@ -487,6 +499,11 @@ class Cause(Enum):
         "node(s) whose matching devices are locked to other values, used up or withheld",
         "wait until a device is free or locked to the same values, or add devices",
         Actor.NOBODY,
+    )
+    NOTHING_TO_JOIN = (
+        "node(s) without room on a device that is locked to the values of a claim with NeverSetLock",
+        "start a pod with the same values that may set the lock",
+        Actor.OWNER,
     )
     NO_DEVICE = (
         "node(s) had no matching device",

@@ -56,4 +56,6 @@ VIEW_ROLE: Final = "sharing-affinity-view"
 """The ClusterRole that may read all that the commands look at."""
 
 STRATEGY_LABEL: Final = f"{GROUP}/strategy"
+"""On claims and their templates: whether a claim may lock a clean device."""
+CAN_SET_LOCK: Final = "CanSetLock"
 NEVER_SET_LOCK: Final = "NeverSetLock"

@@ -2,7 +2,8 @@
 
 Members are placed one after the other, oldest first, as kube-scheduler does. Each placement is assumed, so
 that the next member sees it, and all are taken back at the end. Members that need no affinity pool count as
-fitting. Once enough members are placed, further ones are single pods.
+fitting. Members that only join locks come last, because another member may set their lock. Once enough
+members are placed, further ones are single pods.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ class Gangs:
             return Plan(refusal=Unplaced(Reason.NO_NODE, finding, hints=awaited))
         # Required spread holds only in kube-scheduler's order, which is the order of arrival.
         waiting = [key for key in members.arrived if key in members.ready and key not in members.placed]
-        waiting.sort(key=lambda key: state.pods[key].meta.created)
+        waiting.sort(key=lambda key: (self._only_joins(key), state.pods[key].meta.created))
         try:
             decisions = self._try(waiting, now, new_uuid, detail)
         except NotReady as pending:
@@ -76,6 +77,10 @@ class Gangs:
                 retry_at=min((d.retry_at for d in failed if d.retry_at is not None), default=None),
             )
         return plan
+
+    def _only_joins(self, key: PodKey) -> bool:
+        claims = (self._state.claims.get((key[0], entry.claim)) for entry in self._state.pods[key].claims)
+        return any(claim is not None and claim.only_joins for claim in claims)
 
     def _signatures(self, pods: list[PodKey]) -> list[Signature]:
         state = self._state
@@ -99,7 +104,7 @@ class Gangs:
                 if isinstance(decision, Placed):
                     decision = _reserved_for_guard(decision)
                     assumed.append(decision)
-                    state.assume_placed(decision)
+                    state.assume_placed(decision, trial=True)
                     self._update_index(signatures, namespace)
                 elif depends_on_gang(decision):
                     refused[like] = decision

@@ -10,6 +10,7 @@ again because an unrelated pod has ended.
 | no suitable node | `NODES` |
 | no free device, or locked to other values | `unlocked`: a device lost its last holder |
 | locked to the same values, but without enough capacity | `shrunk`: a device lost one of several holders |
+| only joins locks | `locked`: a device got its first holder; `shrunk` |
 | insufficient resources on a node | `room_on` that node |
 | inter-pod affinity or topology spread | `neighbours`: the pods of a namespace changed |
 | its gang cannot start | `pod_group`, `members`, and the hints of all members |
@@ -74,6 +75,11 @@ def members(namespace: str, group: str) -> Hint:
 def unlocked(driver: str) -> Hint:
     """A device of this driver lost its last holder."""
     return ("unlocked", driver)
+
+
+def locked(driver: str, keys: KeyMap) -> Hint:
+    """A device became locked to these keys."""
+    return ("locked", driver, keys)
 
 
 def shrunk(driver: str, keys: KeyMap) -> Hint:

@@ -192,3 +192,24 @@ def test_a_replay_that_runs_out_of_time_never_says_that_nothing_is_affected():
         statuses.append(condition(replay(inventory, [], {o.DRIVER}, steps.__next__))["status"])
     assert set(statuses[:-1]) == {"Unknown"}
     assert len(statuses) > 10
+
+
+def test_a_claim_that_only_joins_is_not_blamed_for_empty_devices():
+    labels = {"sharingaffinity.dev/strategy": "NeverSetLock"}
+    assert wrong(template("batch", "A", labels=labels), o.claim("c", "A", labels=labels), o.pod("c")) == []
+    (found,) = wrong(template("batch", labels=labels))
+    assert "no value for sharing affinity key subnet" in found
+
+
+def test_a_displaced_pod_that_only_joins_follows_a_younger_one_that_sets_the_lock():
+    claim, pod = running("joiner", "B", second=1)
+    claim["metadata"]["labels"] = {"sharingaffinity.dev/strategy": "NeverSetLock"}
+    (found,) = wrong(*running("first", "A"), claim, pod, *running("setter", "B", second=2))
+    assert found.startswith("device node-a/eth1")
+
+
+def test_an_unknown_strategy_in_a_template_is_named():
+    typo = template("typo", "A")
+    typo["spec"]["metadata"] = {"labels": {"sharingaffinity.dev/strategy": "Never"}}
+    (found,) = wrong(template("good", "A"), typo)
+    assert 'unknown value "Never"' in found

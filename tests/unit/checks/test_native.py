@@ -61,3 +61,20 @@ def test_default_and_precedence_are_named_with_the_claims_that_need_them(cli: Cl
         ("spec", "request nic: its configs set different values for sharing affinity key subnet"),
         ("spec", "request nic: relies on the default of key subnet"),
     ]
+
+
+def test_preferred_keys_are_reported(cli: Cli) -> None:
+    tier = {"name": "tier", "expression": "parameters.tier", "preferred": True}
+    ((_, path, message),) = findings(cli, o.affinity_driver([PORTABLE, tier]), o.claim("c", "A"))
+    assert path == "spec.sharingAffinity[1].preferred"
+    assert "no preferred keys" in message
+
+
+def test_never_set_lock_is_reported_wherever_the_label_is(cli: Cli) -> None:
+    labels = {"sharingaffinity.dev/strategy": "NeverSetLock"}
+    claim = o.claim("c", "A", labels=labels)
+    own = {**claim, "kind": "ResourceClaimTemplate", "spec": {"spec": claim["spec"]}}
+    inner = {**own, "metadata": {"name": "d"}, "spec": {**own["spec"], "metadata": {"labels": labels}}}
+    found = findings(cli, o.affinity_driver([PORTABLE]), claim, own, inner)
+    assert [path for _, path, _ in found] == ["metadata.labels", "metadata.labels", "spec.metadata.labels"]
+    assert all("no NeverSetLock" in message for _, _, message in found)

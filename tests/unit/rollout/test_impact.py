@@ -165,3 +165,15 @@ def test_pending_claims_that_would_have_no_key() -> None:
     assert [(w.claim, w.problem) for w in stranded(DRIVER, (STAGED,), (NEW_ONLY,), waiting, EVALUATOR)] == [
         ("old", "yields no value for subnet")
     ]
+
+
+def test_a_preferred_key_breaks_no_device_and_strands_no_claim() -> None:
+    claims = [holder(f"c{n}", "eth1", {"subnetID": "A", "vlan": n}, {"subnet": "A"}) for n in (1, 2)]
+    claims.append(holder("without", "eth1", {"subnetID": "A"}, {"subnet": "A"}))
+    plain, with_key = (SUBNET,), (SUBNET, Extractor("vlan", UNGUARDED.expression, preferred=True))
+    for before, after in ((plain, with_key), (with_key, plain)):
+        change = changed(claims, before, after)
+        assert (change.same, change.breaks) == (False, False)
+        assert change.devices[0].after.keys == (("subnet", "A"),)
+    assert stranded(DRIVER, plain, with_key, [parse_claim(objects.claim("p", "A"))], EVALUATOR) == ()
+    assert changed(claims, with_key, (SUBNET, UNGUARDED)).breaks

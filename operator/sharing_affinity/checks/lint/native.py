@@ -1,8 +1,8 @@
 """Finds what the native sharing affinity of Kubernetes refuses, and the operator accepts.
 
 The field ``ResourceSlice.spec.sharingAffinity`` allows shorter names. Its expressions can use only the
-variable ``parameters``. A claim cannot override a key of its DeviceClass. It has neither ``default`` nor
-``configPrecedence``.
+variable ``parameters``. A claim cannot override a key of its DeviceClass. It has no ``default``,
+``configPrecedence`` or ``preferred``, and kube-scheduler ignores the strategy NeverSetLock.
 """
 
 from __future__ import annotations
@@ -14,9 +14,10 @@ from dataclasses import replace
 from typing import Final
 
 from kubernetes_cel import CompileError, Environment
-from sharing_affinity.api import BadObject, MetadataSlice
+from sharing_affinity.api import BadObject, MetadataSlice, names
 from sharing_affinity.api.classes import FROM_CLAIM
-from sharing_affinity.api.extractors import DEFAULT, PRECEDENCE
+from sharing_affinity.api.extractors import DEFAULT, PRECEDENCE, PREFERRED
+from sharing_affinity.api.reader import Reader
 from sharing_affinity.checks.lint.slices import LintFinding, finding
 from sharing_affinity.extraction import (
     CelEvaluator,
@@ -27,7 +28,7 @@ from sharing_affinity.extraction import (
     in_scope_configs,
 )
 from sharing_affinity.manifests.documents import Document
-from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, parse_extractors, requests
+from sharing_affinity.manifests.request_keys import CLAIM_KINDS, EXTRACTOR_KINDS, parse_extractors, requests
 
 _LABEL: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
@@ -40,7 +41,19 @@ def native_findings(documents: Sequence[Document]) -> Iterator[LintFinding]:
             with suppress(BadObject):
                 slices.append(parse_extractors(document.raw))
                 yield from _extractors(document, slices[-1])
+        elif document.raw["kind"] in CLAIM_KINDS:
+            with suppress(BadObject):
+                yield from _strategy(document)
     yield from _claims(documents, slices)
+
+
+def _strategy(document: Document) -> Iterator[LintFinding]:
+    root = Reader.document_of(document.raw, document.raw["kind"])
+    for labels in (owner.obj("metadata").obj("labels") for owner in (root, root.obj("spec"))):
+        if labels.data.get(names.STRATEGY_LABEL) == names.NEVER_SET_LOCK:
+            message = f"the native feature has no {names.NEVER_SET_LOCK}; claims would lock clean devices"
+            yield finding(document, labels.path, "native", message)
+            return
 
 
 def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFinding]:
@@ -50,6 +63,10 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
         yield finding(document, f"spec.{PRECEDENCE}", "native", message)
     for index, extractor in enumerate(metadata.extractors):
         path = f"spec.sharingAffinity[{index}]"
+        if extractor.preferred:
+            message = f"{extractor.name}: the native field has no preferred keys; leave the key out"
+            yield finding(document, f"{path}.{PREFERRED}", "native", message)
+            continue
         if extractor.default:
             message = f"{extractor.name}: the native field has no default; set the key in every claim"
             yield finding(document, f"{path}.{DEFAULT}", "native", message)

@@ -58,10 +58,10 @@ def _driver(args: argparse.Namespace) -> str:
 
 
 def _listed(name: str, pool: LivePool, listed: Extractors) -> Extractors:
-    if pool.metadata and any(extractor.default or extractor.last_only for extractor in listed):
+    if pool.metadata and any(e.default or e.last_only or e.preferred for e in listed):
         raise CommandError(
             f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has default and "
-            "configPrecedence"
+            "configPrecedence, and preferred keys"
         )
     # A list replaces the extractors, and leaves the other fields of the object alone.
     keeps_last = any(extractor.last_only for extractor in pool.extractors)
@@ -70,7 +70,7 @@ def _listed(name: str, pool: LivePool, listed: Extractors) -> Extractors:
 
 def _without(name: str, pool: LivePool, retired: list[str]) -> Extractors:
     left = tuple(extractor for extractor in pool.extractors if extractor.name not in retired)
-    if pool.extractors and not left:
+    if not left and any(not extractor.preferred for extractor in pool.extractors):
         raise CommandError(
             f"pool {name}: no key would be left; turn sharing affinity off for the driver instead"
         )

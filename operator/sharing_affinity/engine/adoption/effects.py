@@ -34,7 +34,8 @@ class Effect:
 
 
 OTHER_DEVICES: Final = Obstacle(
-    "kube-scheduler would allocate the devices of other drivers first, also against the order of firstAvailable",
+    "kube-scheduler would allocate the devices of other drivers first, also against the order of "
+    "firstAvailable",
     "create a SharingAffinityDriver with an empty list for the other driver, or ask for one driver only",
 )
 TOLERANT: Final = Obstacle("new claims that tolerate every taint would be refused", "name the taints")
@@ -44,8 +45,12 @@ MIXED_HOLDERS: Final = Obstacle(
 )
 _REMEDIES: Final = {
     Cause.NO_KEYS: "give the extractor a default, or set the key in a config for the driver",
-    Cause.CONFLICTING_VALUES: "set configPrecedence: Last if the driver takes the last config, or keep one value",
-    Cause.FAILED_EXTRACTOR: 'let the expression return "" if a field is absent: parameters.?FIELD.orValue("")',
+    Cause.CONFLICTING_VALUES: (
+        "set configPrecedence: Last if the driver takes the last config, or keep one value"
+    ),
+    Cause.FAILED_EXTRACTOR: (
+        'let the expression return "" if a field is absent: parameters.?FIELD.orValue("")'
+    ),
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",
 }
 """Causes that the SharingAffinityDriver itself can remove, or that an adoption has for another reason."""

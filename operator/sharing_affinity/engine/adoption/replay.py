@@ -151,12 +151,14 @@ class _Replay:
         share an answer across names."""
         group = pod.group and (pod.meta.namespace, pod.group, entry.name)
         nodes = (repr(pod.node_selector), pod.node_affinity, pod.tolerations, pod.unsupported, group)
-        like = (repr(claim.requests), claim.constraints, claim.configs, claim.unsupported, nodes)
+        problems = (claim.unsupported, claim.unknown_strategy)
+        like = (repr(claim.requests), claim.constraints, claim.configs, problems, nodes)
         found = self._obstacles.get(like, self._obstacles.get((like, claim.meta.name)))
         if found is None:
             # Without its other alternatives: they would hide that the claim loses the adopted one.
             narrow = replace(claim, requests=tuple(map(self._adopted_only, claim.requests)))
-            decision = self._trial.decide_copy(pod, [(entry, narrow)])
+            # Empty devices have no lock to join, and that is no fault of the claim.
+            decision = self._trial.decide_copy(pod, [(entry, replace(narrow, only_joins=False))])
             found = (*self._of_requests(claim), *_of_decision(decision, _OF_POOLS))
             self._obstacles[(like, claim.meta.name) if found else like] = found
         return found
@@ -200,7 +202,8 @@ class _Replay:
         displaced |= {(p.meta.namespace, e.claim) for p in moving for e in p.claims if e.generated}
         for key in displaced & trial.state.claims.keys():
             trial.drop("ResourceClaim", self._claims[key])
-        for pod in moving:
+        # Pods that only join locks come after those that may set them.
+        for pod in sorted(moving, key=lambda pod: any(c.only_joins for _, c in self._entries(pod))):
             decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)
             for obstacle in _of_decision(decision, (Cause.LOCKED, *Cause)):
                 yield Effect("pod", _named(pod), obstacle)

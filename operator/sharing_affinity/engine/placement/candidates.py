@@ -60,6 +60,19 @@ def affinity_problem(
         state.options.kubernetes_version,
         node.features,
         {c.id for leaf in holding for c in leaf.candidates if is_closed(c.id)} if is_closed else (),
+        pod_claims.preferred,
+        bool(pod_claims.preferred) and has_spare_devices(state, pod_claims),
+    )
+
+
+def has_spare_devices(state: ClusterState, pod_claims: PodClaims) -> bool:
+    """Whether the reserve of clean devices remains if each request locks new ones."""
+    wanted = sum(max(way.spec.count for way in request) or 1 for request in pod_claims.alternatives)
+    return all(
+        matches.where.keeps_clean(state.options.clean_reserve, wanted)
+        for way in pod_claims.holding()
+        for matches in way.matches
+        if any(extractors for _, extractors in matches.sets)
     )
 
 

@@ -11,10 +11,11 @@ from dataclasses import dataclass
 from itertools import compress
 from typing import Final, NamedTuple
 
-from sharing_affinity.allocator import Solution
+from sharing_affinity.allocator import Solution, preference
 from sharing_affinity.api import Claim, Node
 from sharing_affinity.engine.placement import packing
 from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.candidates import has_spare_devices
 from sharing_affinity.engine.placement.node_order import Supply
 from sharing_affinity.engine.placement.scores import Scorer, Table
 from sharing_affinity.engine.types import NodeScore, PodKey
@@ -50,24 +51,27 @@ class Contest:
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared = 1, 0
+        self.agreements: dict[str, int] = {}
+        """By node, the points for preferred keys that :meth:`scores` found."""
 
     def winner(self, nodes: Iterable[Node]) -> Winner | None:
         """The best of these nodes that has devices for the pod. Among equals, the first by name."""
-        state = self._attempt.state
+        state, prefers = self._attempt.state, bool(self._attempt.pod_claims.preferred)
         entries = [self._enter(node) for node in sorted(nodes, key=lambda node: node.meta.name)]
         while entries := [entry for entry in entries if not entry.failed]:
             table = self._table(entries)
             totals = list(map(sum, zip(*table.values(), strict=True)))
             order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
             best = self._confirm([entries[index] for index in order])
-            if best is not None and best.solution.new_locks and state.options.packing:
+            if best is not None and (best.solution.new_locks or prefers) and state.options.packing:
                 allowed = packing.rivals(
                     table,
                     order[0],
                     stated_spread=not self._scorer.spreads_by_default,
                     reserve=packing.keeps_reserve(state, best.solution),
                 )
-                best = self._fewest_locks([entries[index] for index in order if index in allowed])
+                rivals = [entries[index] for index in order if index in allowed]
+                best = self._most_preferred(rivals) if prefers else self._fewest_locks(rivals)
             if best is not None:
                 return best
         return None
@@ -82,6 +86,25 @@ class Contest:
             if best is None or best.solution.new_locks <= min(locks.values()):
                 return best
             self._compared += 1
+
+    def _most_preferred(self, order: Sequence[_Entry]) -> Winner | None:
+        """As `_fewest_locks`, also by preferred keys. The search ends at a node that none can beat."""
+        spare = has_spare_devices(self._attempt.state, self._attempt.pod_claims)
+        points = sum(max(way.preferred_keys * way.devices for way in ways) for ways in self._supplies)
+        perfect = preference.rank(preference.FULL * points, 0, spare=spare)
+        liked = [way.liked for ways in self._supplies for way in ways]
+        found: list[tuple[tuple[int, int], int, Winner]] = []
+        for index, entry in sorted(
+            enumerate(order), key=lambda e: all(e[1].node.name not in t for t in liked)
+        ):
+            if entry.solution is None and not self._search(entry) and not entry.failed:
+                return None
+            if (solution := entry.solution) is not None:
+                rank = preference.rank(solution.agreement, solution.new_locks, spare=spare)
+                found.append((rank, index, Winner(entry.node, solution)))
+                if rank <= perfect:
+                    break
+        return min(found)[2]
 
     def _confirm(self, order: Sequence[_Entry]) -> Winner | None:
         """Return the first entry, unless a search finds less than was promised.
@@ -100,6 +123,7 @@ class Contest:
         """Search and score all these nodes, for people to read."""
         entries = [entry for entry in map(self._enter, nodes) if self._search(entry) or not entry.failed]
         table = self._table(entries) if entries else {}
+        self.agreements = {e.node.name: e.solution.agreement for e in entries if e.solution is not None}
         return [
             NodeScore(
                 entry.node.name,

@@ -26,7 +26,8 @@ def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict
             unmatched = _unusable_pool(state, node, leaves) or _unmatched(leaves[0])
         for leaf in leaves:
             for candidate in leaf.candidates:
-                if candidate.id not in verdicts:
+                known = verdicts.get(candidate.id)
+                if known is None or (known.cause is Cause.TOGETHER and problem.claims[leaf.claim].only_joins):
                     verdicts[candidate.id] = _reason(state, leaf, candidate, problem)
     devices = tuple(DeviceVerdict(*device, reason) for device, reason in verdicts.items())
     if unmatched is not None:
@@ -91,6 +92,14 @@ def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Prob
     return Cause.TOGETHER()
 
 
+def _may_be_set(problem: Problem, candidate: Candidate, extraction: Extracted) -> bool:
+    """Whether a claim of the pod may lock a device of the pool to these keys."""
+    return any(
+        keys == extraction and pool == candidate.pool.id and not problem.claims[claim].only_joins
+        for (pool, claim, _), keys in problem.keys.items()
+    )
+
+
 def _affinity_reason(
     state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem
 ) -> Finding | None:
@@ -106,9 +115,12 @@ def _affinity_reason(
     occupancy = state.ledger.occupancy(candidate.id)
     if occupancy.state is LockState.UNRECONSTRUCTABLE:
         return Cause.UNKNOWN_LOCK()
-    if occupancy.state is LockState.LOCKED and occupancy.keys != extraction.keys:
-        differing = ", ".join(sorted({name for name, _ in {*occupancy.keys} ^ {*extraction.keys}}))
-        return Cause.LOCKED(keys=differing, values=f"claim has {render(extraction.keys)}")
+    if occupancy.keys != extraction.keys:
+        joins = problem.claims[leaf.claim].only_joins and not _may_be_set(problem, candidate, extraction)
+        if joins or occupancy.state is LockState.LOCKED:
+            differing = ", ".join(sorted({name for name, _ in {*occupancy.keys} ^ {*extraction.keys}}))
+            cause = Cause.NO_LOCK if joins else Cause.LOCKED
+            return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
     if candidate.id in problem.unsettled:
         return Cause.TAINTED_LATELY()
     if candidate.id in problem.closed and (plan := state.plans.by_device.get(candidate.id)) is not None:

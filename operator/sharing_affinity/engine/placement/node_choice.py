@@ -7,7 +7,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 
 from sharing_affinity.api import Node
@@ -75,14 +75,16 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
         victims = some(["/".join(key) for key in winner.victims])
         return Ranking(f"no node fits, and preemption does the least harm there: it evicts {victims}")
     nodes = (node for node, _ in ordered(attempt.state, attempt.pod, choice, attempt.now))
-    scores = Contest(attempt, Scorer(attempt), choice.supplies).scores(
+    contest = Contest(attempt, Scorer(attempt), choice.supplies)
+    scores = contest.scores(
         filter(attempt.fits, chain([winner.node], (n for n in nodes if n is not winner.node)))
     )
     own, others = scores[0], sorted(scores[1:], key=lambda score: (-score.total, score.node))
-    return Ranking(_why(attempt, own, others[0]) if others else "no other node fits", (own, *others))
+    why = _why(attempt, own, others[0], contest.agreements) if others else "no other node fits"
+    return Ranking(why, (own, *others))
 
 
-def _why(attempt: Attempt, own: NodeScore, rival: NodeScore) -> str:
+def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping[str, int]) -> str:
     options = attempt.state.options
     if own.node == attempt.pod.nominated_node:
         return "the pod is nominated for it"
@@ -91,6 +93,8 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore) -> str:
     if own.total > rival.total:
         plugin = max(own.scores, key=lambda plugin: own.scores[plugin] - rival.scores[plugin])
         return f"it has the best score, and leads {rival.node} in {plugin}"
+    if options.packing and agreements[own.node] > agreements[rival.node]:
+        return f"preferred keys: its devices suit the pod better than those of {rival.node}"
     if options.packing and own.new_locks < rival.new_locks:
         return f"packing: it needs fewer new locks than {rival.node}"
     return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"

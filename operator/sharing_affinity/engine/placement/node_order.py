@@ -1,7 +1,8 @@
 """The nodes that a decision may try.
 
 Only nodes are tried that have a matching device for the first request, clean or locked to the same keys. The
-node selector and affinity of the pod narrow the choice further.
+node selector and affinity of the pod narrow the choice further. A request that can only join a lock
+takes the place of the first request, and clean devices do not count for it.
 
 Without scoring, the first node by name that fits wins. With scoring, :mod:`sample` draws from these lists.
 """
@@ -13,14 +14,14 @@ from heapq import merge
 from itertools import chain
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Claim, Device, Node, Pod, ResourceSlice
+from sharing_affinity.api import Claim, Device, KeyMap, Node, Pod, ResourceSlice
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
 from sharing_affinity.engine.placement.node_lists import Fitting, Names, Tier
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches
-from sharing_affinity.engine.state.node_index import has_room
+from sharing_affinity.engine.state.node_index import has_room, with_preferred
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 
@@ -38,6 +39,11 @@ class Supply(NamedTuple):
     open: Tier
     lock: Hashable
     devices: int
+    only_joins: bool = False
+    """Whether the request needs a lock that exists already."""
+    liked: Tier = Tier((), None)
+    """The packed nodes where a holder has one of the request's preferred values."""
+    preferred_keys: int = 0
 
 
 class Choice(NamedTuple):
@@ -54,6 +60,8 @@ class Choice(NamedTuple):
     why: Finding
     supplies: Sequence[Sequence[Supply]] = ()
     """By request and alternative."""
+    only_joins: bool = False
+    """Whether the nodes are those of a request that needs a lock that exists already."""
 
     def tiers(self, pack: bool) -> Iterator[tuple[str, bool]]:
         """The nodes in order, and whether each is a packed one."""
@@ -84,6 +92,10 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         # All requests are for admin access: any matching device will do.
         names = _all_nodes(state, pod_claims)
         return Choice((), (names,), (names,), only, why, supplies)
+    # Claims that only join locks are the last ones.
+    if pod_claims.ours[-1].only_joins:
+        anchor = next((i for i, ways in enumerate(supplies) if all(w.only_joins for w in ways)), anchor)
+    only_joins = all(supply.only_joins for supply in supplies[anchor])
     packed: list[Names] = []
     free: list[Names] = []
     matching: list[Names] = []
@@ -94,7 +106,9 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         for matches in way.matches:
             matching.append(matches.where.nodes)
             anywhere |= bool(matches.elsewhere)
-    return Choice(tuple(packed), tuple(free), tuple(free if anywhere else matching), only, why, supplies)
+    if anywhere:
+        matching = [sorted(state.nodes)] if pod_claims.ours[-1].only_joins else free
+    return Choice(tuple(packed), tuple(free), tuple(matching), only, why, supplies, only_joins)
 
 
 def _supply(
@@ -106,7 +120,9 @@ def _supply(
 ) -> Supply:
     packed: list[Fitting | Sequence[str]] = []
     free: list[Fitting | Sequence[str]] = []
-    spec, locks = alternative.spec, set()
+    liked: list[Fitting | Sequence[str]] = []
+    spec, locks, claim = alternative.spec, set(), pod_claims.ours[alternative.claim]
+    takes_clean, preferred_keys = not claim.only_joins, 0
     for matches in () if spec.admin else alternative.matches:
         for extractors, pools in matches.sets.items():
             pool = state.pools[next(iter(pools))]
@@ -115,14 +131,38 @@ def _supply(
                 continue
             if extraction.keys:
                 locks.add((pool.driver, extraction.keys))
+            may_lock = not claim.only_joins or _may_be_clean(reader, pod_claims, pool.driver, extraction.keys)
+            takes_clean |= may_lock
+            preferred = pod_claims.preferred.get((pool.driver, claim.meta.uid, alternative.name), ())
             if (openings := matches.where.openings.get(extractors)) is not None:
-                free.append(Fitting(openings.clean, spec.capacity))
+                if may_lock:
+                    free.append(Fitting(openings.clean, spec.capacity))
                 if extraction.keys in openings.locked:
                     packed.append(Fitting(openings.locked[extraction.keys], spec.capacity))
+                for pair in preferred:
+                    if (nodes := openings.locked.get(with_preferred(extraction.keys, pair))) is not None:
+                        liked.append(Fitting(nodes, spec.capacity))
+            if preferred:
+                preferred_keys = max(preferred_keys, len(preferred))
+                liked.append(_sharing_nodes(state, reader, pod_claims, alternative, matches, preferred))
         if matches.elsewhere:
             packed.append(_sharing_nodes(state, reader, pod_claims, alternative, matches))
-            free = [sorted(state.nodes)]
-    return Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1))
+            free = [sorted(state.nodes)] if takes_clean else free
+    only_joins = bool(locks) and not takes_clean
+    supply = Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1), only_joins)
+    return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys) if liked else supply
+
+
+def _may_be_clean(reader: ClaimReader, pod_claims: PodClaims, driver: str, keys: KeyMap) -> bool:
+    """Whether a claim that only joins locks may get a clean device: the device has no lock at all, or another
+    claim of the pod may set it."""
+    return not keys or any(
+        reader.keys_of(pod_claims, pool, way.claim, way.name) == Extracted(keys)
+        for way in pod_claims.holding()
+        if not pod_claims.ours[way.claim].only_joins
+        for pool, _ in reader.extractor_sets(way)
+        if pool.driver == driver
+    )
 
 
 def _sharing_nodes(
@@ -131,8 +171,10 @@ def _sharing_nodes(
     pod_claims: PodClaims,
     alternative: Alternative,
     matches: Matches,
+    preferred: KeyMap = (),
 ) -> list[str]:
-    """The nodes that reach a device with a compatible lock in a pool of several nodes, such as a rack."""
+    """The nodes that reach a device with a compatible lock in a pool of several nodes, such as a rack. With
+    ``preferred``, a holder of the device has one of these values."""
     found: set[str] = set()
     for pool_id in matches.elsewhere:
         place = matches.where.places.get(pool_id)
@@ -148,6 +190,9 @@ def _sharing_nodes(
         ):
             continue
         locked = [d for d in pool.devices if state.ledger.occupancy((*pool.id, d.name)).keys == keys]
+        if preferred:
+            holders = ((d, state.ledger.occupancy((*pool.id, d.name)).preferred()) for d in locked)
+            locked = [device for device, present in holders if not present.isdisjoint(preferred)]
         locations = [device.device if device.slice.per_device else device.slice for device in locked]
         for location in {id(location): location for location in locations}.values():
             found.update(_reaching(state, location))

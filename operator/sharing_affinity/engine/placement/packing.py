@@ -3,6 +3,8 @@
 1. The other node must be as good in what the pod states, and in PreferNoSchedule taints.
 2. It must be as good in default spreading too, unless the new locks take from the reserve of clean devices.
 3. Free CPU, memory and storage do not hold the pod back. They decide among nodes with equally few new locks.
+
+Preferred keys move a pod by the same rules; `allocator/preference.py` weighs them against new locks.
 """
 
 from __future__ import annotations
@@ -43,8 +45,7 @@ def keeps_reserve(state: ClusterState, solution: Solution) -> bool:
     }
     taken = Counter(driver for driver, _, _ in locking)
     for (driver, _, _), leaf in locking.items():
-        tallies = state.device_index.matches(leaf.device_class, leaf.spec).where.tallies.values()
-        clean = sum(tally.clean for tally in tallies) - taken[driver]
-        if clean / sum(tally.devices for tally in tallies) < state.options.clean_reserve:
+        where = state.device_index.matches(leaf.device_class, leaf.spec).where
+        if not where.keeps_clean(state.options.clean_reserve, taken[driver]):
             return False
     return True

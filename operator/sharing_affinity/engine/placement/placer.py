@@ -120,6 +120,7 @@ class Placer:
         for alternative in pod_claims.holding():
             for pool, pools in self.reader.extractor_sets(alternative):
                 outcome = self.reader.outcome(pod_claims, pool, alternative.claim, alternative.name)
+                pending = self.reader.read_preferred(pod_claims, alternative, pool.driver) or pending
                 if isinstance(outcome, Awaited):
                     if pending is None and self._witness(pod_claims, pools) is not None:
                         pending = outcome

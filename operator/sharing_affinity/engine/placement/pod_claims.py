@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Claim, DeviceClass, Pod, RequestSpec
+from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec
 from sharing_affinity.api.classes import DeviceConfig
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.lenient import lenient_claim
@@ -31,6 +32,7 @@ from sharing_affinity.nodes import label_names
 from sharing_affinity.pools import Pool
 
 _ANY: Final = RequestSpec("", (), "ExactCount", 1, False, (), {})
+_ONLY_JOINS: Final = attrgetter("only_joins")
 
 
 class Alternative(NamedTuple):
@@ -53,7 +55,8 @@ Alternatives = tuple[tuple[Alternative, ...], ...]
 class PodClaims:
     """A pod with its claims: ``ours`` need affinity pools, kube-scheduler allocates ``others``.
 
-    ``alternatives`` are those of ``ours``."""
+    ``alternatives`` are those of ``ours``. Claims that only join locks come last, because the others may set
+    their lock."""
 
     pod: Pod
     ours: tuple[Claim, ...] = ()
@@ -63,6 +66,8 @@ class PodClaims:
     keys: dict[tuple[str, int, int, str], Extraction] = field(default_factory=dict)
     """By driver, id of the extractors (:mod:`pool_cache` has one object for equal ones), claim and
     request."""
+    preferred: dict[tuple[str, str, str], KeyMap] = field(default_factory=dict)
+    """See `PreferredKeys`, and :meth:`ClaimReader.read_preferred`."""
 
     def holding(self) -> Iterator[Alternative]:
         """The alternatives that lock devices: all but those with admin access."""
@@ -215,7 +220,7 @@ class ClaimReader:
         ours: list[Claim] = []
         others: list[Claim] = []
         wanted: list[tuple[Alternative, ...]] = []
-        for claim in claims:
+        for claim in sorted(claims, key=_ONLY_JOINS):
             alternatives = self._wishes(len(ours), claim)
             fenced, stock, neither = _reach(claim, alternatives)
             newer = _newer_class(alternatives)
@@ -240,6 +245,9 @@ class ClaimReader:
                     others.append(claim)
                     continue
                 return Unplaced(Reason.MIXED_CLAIM, _mixed(claim, alternatives, fenced, stock), claim=name)
+            if claim.unknown_strategy is not None:
+                finding = Cause.UNKNOWN_STRATEGY(claim=name, strategy=claim.unknown_strategy)
+                return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
             ours.append(claim)
             wanted += alternatives
         if sum(weight(config) for claim in ours for config in claim.configs) > self._state.extractions.room:
@@ -279,6 +287,22 @@ class ClaimReader:
             pod_claims.keys[key] = outcome
             self._state.extractor_health.note(pod_claims.ours[index].meta.uid, name, pool, outcome)
         return outcome
+
+    def read_preferred(self, pod_claims: PodClaims, alternative: Alternative, driver: str) -> Awaited | None:
+        """Extract the preferred keys of a request into ``pod_claims``, or return a queued evaluation."""
+        state = self._state
+        declared = state.pool_cache.drivers.get(driver)
+        if declared is None or not state.options.scoring or not (extractors := declared.preferred):
+            return None
+        uid, name = pod_claims.ours[alternative.claim].meta.uid, alternative.name
+        configs = in_scope_configs(self._configs(pod_claims, alternative.claim, name), driver, name)
+        found = state.extractions.preferred(extractors, configs)
+        if isinstance(found, Awaited):
+            return found
+        state.extractor_health.note_failures(uid, name, (driver, extractors), found.failures)
+        if found.keys:
+            pod_claims.preferred[driver, uid, name] = found.keys
+        return None
 
     def _configs(self, pod_claims: PodClaims, index: int, name: str) -> tuple[DeviceConfig, ...]:
         """The configs of the DeviceClass and of the claim, as in the allocation."""
@@ -322,14 +346,14 @@ def likeness(state: ClusterState, key: PodKey) -> Hashable:
     wanted: list[Hashable] = []
     for name in dict.fromkeys(entry.claim for entry in pod.claims if not entry.not_needed):
         claim = state.claims.get((key[0], name)) if name else None
-        if claim is None or claim.meta.deleting or claim.unsupported:
+        if claim is None or claim.meta.deleting or claim.unsupported or claim.unknown_strategy is not None:
             return key
         has_history = claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, key)
         if state.allocation_of(claim) is not None or has_history:
             wanted.append(claim.meta.uid)
         else:
             requests = tuple((r.name, tuple(map(_contents, r.alternatives()))) for r in claim.requests)
-            wanted.append((requests, claim.constraints, claim.configs))
+            wanted.append((requests, claim.constraints, claim.configs, claim.only_joins))
     # Most labels matter to no constraint, such as the index of a pod in a Job.
     selected = label_names((*pod.pod_affinity, *pod.pod_anti_affinity)) | label_names(pod.spread)
     selected |= state.usage.repelled_labels.keys()

@@ -33,7 +33,7 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
         if attempt.fits(node) or attempt.victims(node):
             attempt.search(node)
     if len(left) > detail:
-        rest[Cause.CLOSED()] = len(left) - detail
+        rest[Cause.NOTHING_TO_JOIN() if choice.only_joins else Cause.CLOSED()] = len(left) - detail
     none = len(nodes) - len(verdicts) - sum(rest.values())
     if none > 0:
         rest[Cause.NO_DEVICE()] = none
@@ -63,5 +63,11 @@ def awaited(attempt: Attempt) -> Hints:
                 if isinstance(keys, Extracted) and matches.where.could_serve(
                     alternative.spec.capacity, pools
                 ):
-                    found |= {hints.unlocked(driver), hints.shrunk(driver, keys.keys)}
+                    found.add(hints.shrunk(driver, keys.keys))
+                    joins = keys.keys and pod_claims.ours[alternative.claim].only_joins
+                    if joins:
+                        found.add(hints.locked(driver, keys.keys))
+                    # A closed device that opens again gives this hint too.
+                    if not joins or attempt.is_closed is not None:
+                        found.add(hints.unlocked(driver))
     return frozenset(found)

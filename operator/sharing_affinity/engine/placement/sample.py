@@ -2,7 +2,8 @@
 
 Up to 100 nodes with matching devices, these are all that fit, as in kube-scheduler. A larger cluster gives a
 sample: some nodes of each zone, and some of those that the pod prefers or does not mind, each with and
-without a compatible lock. The name of the pod says where its sample starts, so a decision repeats.
+without a compatible lock, and with its preferred keys. The name of the pod says where its sample starts, so a
+decision repeats.
 
 If no node of the sample has the devices, the other nodes follow in batches.
 """
@@ -89,6 +90,7 @@ class Sample:
             self._state.options.packing
             and not self._scorer.has_preferences
             and not self._pod.spread
+            and not self._attempt.pod_claims.preferred
             and len(supplies) == len(supplies[0]) == 1
             and bool(supplies[0][0].lock)
             and not any(r.first_available for c in self._attempt.pod_claims.others for r in c.requests)
@@ -118,7 +120,7 @@ class Sample:
     def _draw(self) -> list[Node]:
         scorer = self._scorer
         ways = islice(chain.from_iterable(self._choice.supplies), _LISTS)
-        tiers = [tier for way in ways for tier in (way.packed, way.open) if tier]
+        tiers = [tier for way in ways for tier in (way.liked, way.packed, way.open) if tier]
         company = [a.nodes for a in scorer.attractions if a.weight > 0 and a.key == HOSTNAME]
         company += [counted.pods.by_node for counted in self._attempt.neighbours.wanted]
         liked = [sorted(sorted(counts), key=counts.__getitem__, reverse=True) for counts in company[:_LISTS]]

@@ -16,7 +16,15 @@ from typing import NamedTuple
 from kubernetes_cel.memory import Memory
 from sharing_affinity.api import DeviceConfig, Extractor
 from sharing_affinity.engine.queue.turns import Turns
-from sharing_affinity.extraction import NOT_READ, CelEvaluator, Evaluation, Extraction, extract
+from sharing_affinity.extraction import (
+    NOT_READ,
+    CelEvaluator,
+    Evaluation,
+    Extraction,
+    Preferred,
+    extract,
+    extract_preferred,
+)
 
 Extractors = tuple[Extractor, ...]
 
@@ -56,13 +64,22 @@ class ExtractionQueue:
         """Return the keys, or queue the missing evaluations and return one of them."""
         known = _OnlyKnown(self.evaluator)
         outcome = extract(extractors, configs, known)
+        return self._await(known) if known.unknown else outcome
+
+    def preferred(self, extractors: Extractors, configs: Sequence[DeviceConfig]) -> Preferred | Awaited:
+        """As :meth:`outcome`, for preferred keys."""
+        known = _OnlyKnown(self.evaluator)
+        outcome = extract_preferred(extractors, configs, known)
+        return self._await(known) if known.unknown else outcome
+
+    def _await(self, known: _OnlyKnown) -> Awaited:
         awaited = [
             self._queue.put(
                 (entry.extractor.expression, len(entry.config.text).bit_length()), entry, weight(entry.config)
             )
             for entry in known.unknown
         ]
-        return awaited[-1] if awaited else outcome
+        return awaited[-1]
 
     @property
     def busy(self) -> bool:

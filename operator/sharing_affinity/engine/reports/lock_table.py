@@ -164,7 +164,7 @@ def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]
 
 def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDevice]) -> DriverStatus:
     declared = state.pool_cache.drivers[name]
-    accepted = _accept(state, declared.extractors)
+    accepted = _accept(state, declared.required)
     pools = state.pool_cache.published_by(name)
     devices = sum(len(pool.listed) for pool in pools)
     # All of them have the same extractors.
@@ -178,7 +178,7 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         accepted=accepted.accepted,
         accepted_reason=accepted.reason,
         accepted_message=accepted.message,
-        failures=(state.extractor_health.failures(declared_pool) or ()) if declared_pool else (),
+        failures=_failures(state, declared_pool) if declared_pool else (),
         fenced=covers or (devices > 0 and all(d.fenced for pool in pools for d in pool.listed)),
         settling=covers and state.pool_cache.rule_settles_at(name) > now,
         pools=len(pools),
@@ -193,6 +193,15 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
         always_failing=declared_pool is not None and _always_fails(state, declared_pool, pools),
     )
+
+
+def _failures(state: ClusterState, pool: Pool) -> tuple[Failure, ...]:
+    """The failures of all keys. A preferred key that does not compile counts here, and not for Accepted."""
+    health = state.extractor_health
+    broken = {e.name for e in pool.preferred if state.pool_cache.estimate(e.expression) is None}
+    preferred = [failure for failure in health.preferred_failures(pool) if failure[0] not in broken]
+    preferred += [(name, "does not compile") for name in broken]
+    return tuple(sorted([*(health.failures(pool) or ()), *preferred]))
 
 
 def _always_fails(state: ClusterState, declared: Pool, pools: Iterable[Pool]) -> bool:

@@ -66,6 +66,8 @@ class ClaimTracker:
             self._assumptions.open_records[uid] = claim.key
         else:
             self._assumptions.open_records.pop(uid, None)
+        if before is not None and _strategy(before) != _strategy(claim):
+            self._renew_pods_of(claim)
         freed: frozenset[DeviceId] = frozenset()
         if claim.allocation is not None:
             if before is not None and before.allocation is None:
@@ -77,6 +79,8 @@ class ClaimTracker:
                 self._pods.pending.placed(ended.pod)
                 # Who holds what may be as it was, but nothing of it is assumed any more.
                 touched |= frozenset(self._holders.ledger.devices_of(uid))
+            elif touched:
+                changes |= Changes(self._locked_by(uid))
         else:
             assumption = self._assumptions.assumed.get(uid)
             if assumption is not None and older(assumption.confirmed_at, claim.meta.resource_version):
@@ -100,6 +104,15 @@ class ClaimTracker:
                 given |= {hints.ORDINARY_TAKEN}
             self._pods.note_missing_of(claim, now)
         return changes | Changes(given, self._pools.affinity_pools(d[:2] for d in touched))
+
+    def _renew_pods_of(self, claim: Claim) -> None:
+        """Decide on the waiting pods of a claim again. A hint would reach only the first of equal pods."""
+        for key in self._pods.pods_of_claim.get(claim.key, ()):
+            if key in self._pods.pending:
+                self._pods.pending.put(self._pods.pods[key])
+
+    def _locked_by(self, uid: str) -> Hints:
+        return frozenset(hints.locked(*lock) for lock in self._holders.ledger.locks_set_by(uid))
 
     def remove(self, key: ClaimKey, now: float) -> Changes:
         claim = self._claims.pop(key, None)
@@ -194,7 +207,8 @@ class ClaimTracker:
             for pod in pods:
                 self._pods.pin(pod)
 
-    def assume_placed(self, placement: Placed) -> None:
+    def assume_placed(self, placement: Placed, *, trial: bool = False) -> None:
+        """Assume the claims of a placement. A ``trial`` is taken back, so its locks wake no pod."""
         for write in placement.writes:
             assumption = Assumption(
                 key=(write.namespace, write.name),
@@ -204,6 +218,8 @@ class ClaimTracker:
                 record=write.record,
             )
             self.assume(write.uid, assumption)
+            if not trial:
+                self._pods.pending.happened(self._locked_by(write.uid))
 
     def assume(self, uid: str, assumption: Assumption) -> None:
         claim = self._claims.get(assumption.key)
@@ -248,6 +264,10 @@ class ClaimTracker:
         )
         given = self._pools.freed(freed) | self._pods.repin(assumption.key) | {hints.claim(*assumption.key)}
         return Changes(given, self._pools.affinity_pools(d[:2] for d in freed))
+
+
+def _strategy(claim: Claim) -> tuple[bool, str | None]:
+    return claim.only_joins, claim.unknown_strategy
 
 
 def _is_past_its_write(claim: Claim, before: Claim | None) -> bool:

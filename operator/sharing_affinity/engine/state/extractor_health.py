@@ -30,12 +30,9 @@ class ExtractorHealth:
     def note(self, uid: str, request: str, pool: Pool, outcome: Extraction) -> None:
         """Note the result of a pool's extractors for a request of a claim."""
         extractors = (pool.driver, pool.extractors)
-        before = self._by_claim.get(uid, {}).pop((extractors, request), ())
-        after = outcome.failures if isinstance(outcome, SliceError) else ()
-        if after:
-            self._by_claim.setdefault(uid, {})[(extractors, request)] = after
-        if after != before:
-            self._count(extractors, before, after)
+        self.note_failures(
+            uid, request, extractors, outcome.failures if isinstance(outcome, SliceError) else ()
+        )
         if isinstance(outcome, Extracted):
             if len(self._proven) >= _SETS:
                 self._proven.clear()
@@ -46,6 +43,16 @@ class ExtractorHealth:
             self._totals[extractors] = Counter()
             self._changed.add(extractors)
 
+    def note_failures(
+        self, uid: str, request: str, extractors: ExtractorSet, after: tuple[Failure, ...]
+    ) -> None:
+        """Note which of these extractors fail on a request of a claim."""
+        before = self._by_claim.get(uid, {}).pop((extractors, request), ())
+        if after:
+            self._by_claim.setdefault(uid, {})[(extractors, request)] = after
+        if after != before:
+            self._count(extractors, before, after)
+
     def forget(self, uid: str) -> None:
         """Forget a deleted claim."""
         for (extractors, _), failures in self._by_claim.pop(uid, {}).items():
@@ -55,6 +62,10 @@ class ExtractorHealth:
         """The failures of the pool's extractors, or ``None`` if no claim has used them."""
         total = self._totals.get((pool.driver, pool.extractors))
         return tuple(sorted(total)) if total is not None else None
+
+    def preferred_failures(self, pool: Pool) -> tuple[Failure, ...]:
+        """The failures of the extractors of the pool's preferred keys."""
+        return tuple(self._totals.get((pool.driver, pool.preferred), ())) if pool.preferred else ()
 
     def has_worked(self, pool: Pool) -> bool:
         """Whether the pool's extractors have given keys to any pending claim."""

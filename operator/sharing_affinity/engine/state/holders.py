@@ -7,7 +7,8 @@ the two differ, the device is Unreconstructable: no new claim gets it until it i
 An unallocated claim is a holder as well, while the write that its record announces may still succeed. Then
 devices and keys come from the record, and the capacity from the claim.
 
-If keys are not extracted yet, the lock of the device is unknown until they are.
+If keys are not extracted yet, the lock of the device is unknown until they are. Preferred keys are
+extracted as well, but the lock does not wait for them.
 """
 
 from __future__ import annotations
@@ -104,7 +105,10 @@ class Holders:
             keys, doubt = self._keys(uid, allocation, result, recorded.get(result.identity))
             if doubt is EXTRACTING:
                 self._unextracted[uid] = None
-            hold = Hold(uid, *claim.key, result.request, result.share_id, result.consumed, keys, doubt)
+            preferred = self._preferred(uid, allocation, result)
+            hold = Hold(
+                uid, *claim.key, result.request, result.share_id, result.consumed, keys, doubt, preferred
+            )
             holds.append(((result.driver, result.pool, result.device), hold))
         return self.ledger.place(uid, holds)
 
@@ -124,6 +128,18 @@ class Holders:
             keys = result.keys if pool is None or pool.affinity else ()
             hold = Hold(claim.meta.uid, *claim.key, result.request, result.share_id, consumed, keys)
             yield (result.driver, result.pool, result.device), hold
+
+    def _preferred(self, uid: str, allocation: Allocation, result: AllocationResult) -> KeyMap:
+        pool = self._pools.get((result.driver, result.pool))
+        if pool is None or not pool.preferred:
+            return ()
+        configs = in_scope_configs(allocation.configs, result.driver, result.request)
+        found = self._extractions.preferred(pool.preferred, configs)
+        if isinstance(found, Awaited):
+            self._unextracted[uid] = None
+            return ()
+        self._health.note_failures(uid, result.request, (pool.driver, pool.preferred), found.failures)
+        return found.keys
 
     def _keys(
         self, uid: str, allocation: Allocation, result: AllocationResult, recorded: KeyMap | None

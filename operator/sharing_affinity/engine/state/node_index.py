@@ -104,6 +104,7 @@ class Place:
     """The matching devices of a pool. ``node`` is empty if the pool does not belong to one node.
 
     ``clean`` is the free capacity on devices without a lock, ``keys`` that on locked devices, by lock.
+    A device is in ``keys`` once more for each preferred value of its holders: see :func:`with_preferred`.
     ``locked`` is the number of devices by lock, and ``total`` the capacity if all devices were free."""
 
     node: str
@@ -158,6 +159,13 @@ class NodeIndex:
             _add(self, place)
             self.places[pool] = place
 
+    def keeps_clean(self, share: float, taken: int) -> bool:
+        """Whether this share of the devices is still clean after ``taken`` more are locked."""
+        devices = sum(tally.devices for tally in self.tallies.values())
+        return (
+            devices > 0 and (sum(tally.clean for tally in self.tallies.values()) - taken) / devices >= share
+        )
+
     def could_serve(self, wanted: Wanted, pools: Iterable[tuple[str, str]]) -> bool:
         """Whether a request may fit on a free device of these pools."""
         return any(has_room(self.places[pool].total, wanted) for pool in pools if pool in self.places)
@@ -188,9 +196,17 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
                 left = _room(capacities, occupancy.consumed)
                 before = keys.get(occupancy.keys)
                 keys[occupancy.keys] = left if before is None else _larger(before, left)
+                if pool.preferred:
+                    for entry in (with_preferred(occupancy.keys, pair) for pair in occupancy.preferred()):
+                        keys[entry] = _larger(keys.get(entry, left), left)
     return Place(
         pool.node_name, (pool.driver, pool.extractors), keys, clean, devices, locked, total, clean_devices
     )
+
+
+def with_preferred(lock: KeyMap, preferred: tuple[str, str]) -> KeyMap:
+    """The entry of the devices with this lock on which a holder has this value of a preferred key."""
+    return (*lock, preferred)
 
 
 def _room(capacities: Mapping[str, Capacity], consumed: Mapping[str, Quantity]) -> Room:

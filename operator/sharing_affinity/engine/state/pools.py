@@ -161,5 +161,5 @@ class PoolTracker:
         return frozenset(p for p in pools if p not in self.pools or self.pools[p].affinity)
 
 
-def _judged_by(pool: Pool) -> tuple[bool, bool, object]:
-    return (pool.affinity, pool.declared, pool.extractors)
+def _judged_by(pool: Pool) -> tuple[object, ...]:
+    return (pool.affinity, pool.declared, pool.extractors, pool.preferred)
