@@ -73,7 +73,7 @@ spec:
     # The strategy of the claim, or of the claims of the template.
     - name: strategy
       expression: >-
-        (request.kind.kind == 'ResourceClaim' ? variables.own : object.spec.?metadata.?labels[?'sharingaffinity.dev/strategy'])
+        (request.kind.kind == 'ResourceClaim' ? variables.own : dyn(object.spec).?metadata.?labels[?'sharingaffinity.dev/strategy'])
         .orValue(oldObject == null ? variables.own.orValue('CanSetLock') : 'CanSetLock')
   validations:
     - expression: variables.unchanged || variables.strategy in ['CanSetLock', 'NeverSetLock']

@@ -28,3 +28,22 @@ def test_exempt_namespaces_stay_exempt() -> None:
     (before,) = (one for one in admission.policies() if one["metadata"]["name"] == names[0])
     (after,) = (one for one in admission.policies(installed) if one["metadata"]["name"] == names[0])
     assert (allowed(before), allowed(after)) == (False, True)
+
+
+def test_only_an_unknown_strategy_is_refused() -> None:
+    (policy,) = (
+        one for one in admission.policies() if one["metadata"]["name"] == "sharing-affinity-strategy"
+    )
+    for value in (None, "NeverSetLock", "CanSetLock", "Never"):
+        metadata = {
+            "namespace": "default",
+            **({"labels": {"sharingaffinity.dev/strategy": value}} if value else {}),
+        }
+        for kind, own, spec in (
+            ("ResourceClaim", metadata, {}),
+            ("ResourceClaimTemplate", metadata, {}),
+            ("ResourceClaimTemplate", {"namespace": "default"}, {"metadata": metadata}),
+        ):
+            raw = {"kind": kind, "metadata": own, "spec": spec}
+            found = [*admission.refusals(policy, f"{kind.lower()}s", raw, {})]
+            assert ['unknown value "Never"' in message for message in found] == [True] * (value == "Never")

@@ -547,7 +547,7 @@ spec:
     name: own
   - expression: oldObject != null && oldObject.metadata.?labels[?'sharingaffinity.dev/strategy'] == variables.own
     name: unchanged
-  - expression: '(request.kind.kind == ''ResourceClaim'' ? variables.own : object.spec.?metadata.?labels[?''sharingaffinity.dev/strategy'']) .orValue(oldObject == null ? variables.own.orValue(''CanSetLock'') : ''CanSetLock'')'
+  - expression: '(request.kind.kind == ''ResourceClaim'' ? variables.own : dyn(object.spec).?metadata.?labels[?''sharingaffinity.dev/strategy'']) .orValue(oldObject == null ? variables.own.orValue(''CanSetLock'') : ''CanSetLock'')'
     name: strategy
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -92,10 +92,10 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         # All requests are for admin access: any matching device will do.
         names = _all_nodes(state, pod_claims)
         return Choice((), (names,), (names,), only, why, supplies)
-    # Claims that only join locks are the last ones.
-    if pod_claims.ours[-1].only_joins:
-        anchor = next((i for i, ways in enumerate(supplies) if all(w.only_joins for w in ways)), anchor)
-    only_joins = all(supply.only_joins for supply in supplies[anchor])
+    only_joins = False
+    if pod_claims.ours[-1].only_joins:  # such claims are the last ones
+        joining = [i for i, ways in enumerate(supplies) if all(way.only_joins for way in ways)]
+        anchor, only_joins = (joining[0], True) if joining else (anchor, False)
     packed: list[Names] = []
     free: list[Names] = []
     matching: list[Names] = []
@@ -107,7 +107,7 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
             matching.append(matches.where.nodes)
             anywhere |= bool(matches.elsewhere)
     if anywhere:
-        matching = [sorted(state.nodes)] if pod_claims.ours[-1].only_joins else free
+        matching = [sorted(state.nodes)] if only_joins else free
     return Choice(tuple(packed), tuple(free), tuple(matching), only, why, supplies, only_joins)
 
 
@@ -120,9 +120,8 @@ def _supply(
 ) -> Supply:
     packed: list[Fitting | Sequence[str]] = []
     free: list[Fitting | Sequence[str]] = []
-    liked: list[Fitting | Sequence[str]] = []
-    spec, locks, claim = alternative.spec, set(), pod_claims.ours[alternative.claim]
-    takes_clean, preferred_keys = not claim.only_joins, 0
+    spec, locks = alternative.spec, set()
+    sets_locks = takes_clean = not pod_claims.ours[alternative.claim].only_joins
     for matches in () if spec.admin else alternative.matches:
         for extractors, pools in matches.sets.items():
             pool = state.pools[next(iter(pools))]
@@ -131,26 +130,43 @@ def _supply(
                 continue
             if extraction.keys:
                 locks.add((pool.driver, extraction.keys))
-            may_lock = not claim.only_joins or _may_be_clean(reader, pod_claims, pool.driver, extraction.keys)
+            may_lock = sets_locks or _may_be_clean(reader, pod_claims, pool.driver, extraction.keys)
             takes_clean |= may_lock
-            preferred = pod_claims.preferred.get((pool.driver, claim.meta.uid, alternative.name), ())
             if (openings := matches.where.openings.get(extractors)) is not None:
                 if may_lock:
                     free.append(Fitting(openings.clean, spec.capacity))
                 if extraction.keys in openings.locked:
                     packed.append(Fitting(openings.locked[extraction.keys], spec.capacity))
-                for pair in preferred:
-                    if (nodes := openings.locked.get(with_preferred(extraction.keys, pair))) is not None:
-                        liked.append(Fitting(nodes, spec.capacity))
-            if preferred:
-                preferred_keys = max(preferred_keys, len(preferred))
-                liked.append(_sharing_nodes(state, reader, pod_claims, alternative, matches, preferred))
         if matches.elsewhere:
             packed.append(_sharing_nodes(state, reader, pod_claims, alternative, matches))
             free = [sorted(state.nodes)] if takes_clean else free
-    only_joins = bool(locks) and not takes_clean
+    only_joins = not takes_clean and bool(locks)
     supply = Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1), only_joins)
-    return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys) if liked else supply
+    if not pod_claims.preferred or spec.admin:
+        return supply
+    liked, preferred_keys = _liked_nodes(state, reader, pod_claims, alternative)
+    return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys)
+
+
+def _liked_nodes(
+    state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, alternative: Alternative
+) -> tuple[list[Fitting | Sequence[str]], int]:
+    """The nodes for `Supply.liked`, and the number of the request's preferred keys."""
+    liked: list[Fitting | Sequence[str]] = []
+    uid, most = pod_claims.ours[alternative.claim].meta.uid, 0
+    for matches in alternative.matches:
+        for extractors, pools in matches.sets.items():
+            pool = state.pools[next(iter(pools))]
+            preferred = pod_claims.preferred.get((pool.driver, uid, alternative.name))
+            extraction = reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
+            if not preferred or not isinstance(extraction, Extracted):
+                continue
+            most = max(most, len(preferred))
+            if (openings := matches.where.openings.get(extractors)) is not None:
+                found = (openings.locked.get(with_preferred(extraction.keys, pair)) for pair in preferred)
+                liked += (Fitting(nodes, alternative.spec.capacity) for nodes in found if nodes)
+            liked.append(_sharing_nodes(state, reader, pod_claims, alternative, matches, preferred))
+    return liked, most
 
 
 def _may_be_clean(reader: ClaimReader, pod_claims: PodClaims, driver: str, keys: KeyMap) -> bool:

@@ -30,14 +30,16 @@ class ExtractorHealth:
     def note(self, uid: str, request: str, pool: Pool, outcome: Extraction) -> None:
         """Note the result of a pool's extractors for a request of a claim."""
         extractors = (pool.driver, pool.extractors)
-        self.note_failures(
-            uid, request, extractors, outcome.failures if isinstance(outcome, SliceError) else ()
-        )
-        if isinstance(outcome, Extracted):
-            if len(self._proven) >= _SETS:
-                self._proven.clear()
-            self._proven.add(extractors)
-        if isinstance(outcome, Extracted) and extractors not in self._totals:
+        if isinstance(outcome, SliceError):
+            self.note_failures(uid, request, extractors, outcome.failures)
+        elif uid in self._by_claim:
+            self.note_failures(uid, request, extractors, ())
+        if not isinstance(outcome, Extracted):
+            return
+        if len(self._proven) >= _SETS:
+            self._proven.clear()
+        self._proven.add(extractors)
+        if extractors not in self._totals:
             if len(self._totals) >= _SETS:
                 self._totals = {known: total for known, total in self._totals.items() if total}
             self._totals[extractors] = Counter()

@@ -1,10 +1,12 @@
 """Preferred keys order devices and nodes, and are no part of the lock."""
 
+import random
+
 import pytest
 from harness import objects as o
 from harness.worlds import World, devices
 
-from sharing_affinity.engine import Applied
+from sharing_affinity.engine import Applied, Placed
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 TIER = {"name": "tier", "expression": 'parameters.?tier.orValue("")', "preferred": True}
@@ -182,3 +184,27 @@ def test_the_settings_of_packing_and_scoring(options, place):
     hold(w, "eth0", "gold", node="n1")
     found = ask(w, "gold")
     assert (found.node, *devices(found)) == place
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_the_same_claims_fit_with_and_without_the_key_and_those_that_only_join_set_no_lock(seed):
+    rng, w = random.Random(seed), world(3, 2)
+    for number in range(25):
+        name, joins = f"p{number}", rng.random() < 0.3
+        requests = [o.request(slots=str(rng.randint(1, 9)), count=rng.choice((1, 1, 2)))]
+        labels = {"sharingaffinity.dev/strategy": "NeverSetLock"} if joins else {}
+        w.add(
+            name,
+            **wants(rng.choice(("gold", "silver", None)), rng.choice("ABC")),
+            requests=requests,
+            labels=labels,
+        )
+        w.show(o.affinity_driver([o.SUBNET]))
+        control = w.decide(name)
+        w.show(o.affinity_driver([o.SUBNET, TIER]))
+        found = w.decide(name)
+        assert type(found) is type(control)
+        if isinstance(found, Placed):
+            assert not joins or found.reused == len(devices(found))
+            w.write(found)
+        w.release(f"p{rng.randrange(40)}")
