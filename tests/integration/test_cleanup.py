@@ -19,9 +19,12 @@ from harness.operator import (
 )
 
 from e2e import local
+from e2e.api import STRATEGIC_PATCH
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
 from e2e.product import MANIFESTS
+from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.plans import StoredPlan, storing
 
 NAMESPACE = "t-cleanup"
 RULES = "/apis/resource.k8s.io/v1/devicetaintrules"
@@ -63,6 +66,11 @@ def test_leftovers_of_a_killed_operator_are_removed(own_control_plane: Cluster) 
     site.delete_pod("unused")
     rule = {"deviceSelector": {"driver": "other.example.com"}, "taint": FENCE}
     cluster.request("POST", RULES, {"metadata": {"name": "fence"}, "spec": rule})
+    cordon = cordon_of(DeviceName(site.driver, node, "eth2"), "resource.k8s.io/v1")
+    cluster.request("POST", RULES, cordon)
+    plan = storing(StoredPlan(0.0, node, ((site.driver, node, "eth1"),)), "")
+    cluster.request("PATCH", site.path("pod", "waits", "status"), plan, content_type=STRATEGIC_PATCH)
+    assert "sharingaffinity.dev/Preemption" in told(site)
 
     # Without --yes nothing changes.
     before = [site.get_claim(name) for name in ("used", "unused")]
@@ -92,6 +100,7 @@ def test_leftovers_of_a_killed_operator_are_removed(own_control_plane: Cluster) 
     assert code == 0
     assert all(entry["done"] for entry in found.values())
     assert cleanup(cluster)[:2] == (0, {})
+    assert f"device {node}/eth2 stays cordoned" in command(cluster.kubeconfig, "cleanup").stdout
     used, unused, half_done = (site.get_claim(name) for name in ("used", "unused", "half"))
     assert used["status"] == before[0]["status"]
     assert FINALIZER in used["metadata"]["finalizers"]

@@ -90,3 +90,25 @@ rules:
     resources: [validatingwebhookconfigurations]
     resourceNames: [sharing-affinity]
     verbs: [get]
+---
+# For `drain` and `uncordon`. It is no part of sharing-affinity-admin, because it can end any pod: whoever may create a
+# DeviceTaintRule may also create one with the effect NoExecute, which ignores PodDisruptionBudgets.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sharing-affinity-drain
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+rules:
+  - apiGroups: [resource.k8s.io]
+    resources: [devicetaintrules]
+    verbs: [get, list, create, delete]
+  - apiGroups: [resource.k8s.io]
+    resources: [resourceslices, resourceclaims]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
+    from sharing_affinity.api.cordons import DeviceName
     from sharing_affinity.runtime.kube.client import Client
     from sharing_affinity.runtime.leftovers import Leftover
 
@@ -22,7 +23,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="remove what an uninstalled operator left behind",
         description="List what an uninstalled operator left behind: records on claims, unused allocations, "
         "conditions, pool views, DeviceTaintRules, a ConfigMap, the Lease. With --yes, remove it. "
-        "Allocations in use stay.",
+        "Allocations in use stay. Cordons of devices are listed, and stay.",
         epilog="Exit code: 0 if nothing is left, 1 if something is, or if an operator still runs.",
     )
     add = parser.add_argument
@@ -55,14 +56,19 @@ async def _run(client: Client, args: argparse.Namespace) -> int:
         await leftovers.ensure_stopped(client)
     found = await leftovers.find(client, args.namespace)
     fenced = await leftovers.fenced_devices(client)
+    cordoned = await leftovers.cordoned_devices(client)
     remover = leftovers.Remover(client)
     problems = [await remover.remove(one) if args.yes else "" for one in found]
-    _show(args, found, problems, fenced)
+    _show(args, found, problems, fenced, cordoned)
     return FINDINGS if any(problems) or (found and not args.yes) else GOOD
 
 
 def _show(
-    args: argparse.Namespace, found: Sequence[Leftover], problems: Sequence[str], fenced: Mapping[str, int]
+    args: argparse.Namespace,
+    found: Sequence[Leftover],
+    problems: Sequence[str],
+    fenced: Mapping[str, int],
+    cordoned: Sequence[DeviceName],
 ) -> None:
     from sharing_affinity.cli._printing import formats
 
@@ -78,7 +84,8 @@ def _show(
         for one, problem in zip(found, problems, strict=True)
     ]
     if args.output != "table":
-        content: Any = {"leftovers": listed, "fencedDevices": fenced}
+        cordons = [device._asdict() for device in cordoned]
+        content: Any = {"leftovers": listed, "fencedDevices": fenced, "cordonedDevices": cordons}
         sys.stdout.write(formats.as_text(content, args.output))
         return
     rows = [
@@ -91,8 +98,11 @@ def _show(
     ]
     if rows:
         formats.table("", ("KIND", "NAME", "ACTION"), rows)
-    else:
+    elif not cordoned:
         print("nothing found")
+    for device in cordoned:
+        command = f"sharing-affinity uncordon device {device} --driver {device.driver}"
+        print(f"device {device} stays cordoned until you run `{command}`")
     for driver, count in sorted(fenced.items()):
         print(
             f"{count} devices of driver {driver} are still tainted; "

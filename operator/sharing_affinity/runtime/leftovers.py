@@ -19,8 +19,11 @@ from random import Random
 from typing import Any
 
 from sharing_affinity.api import marks, names, reasons
+from sharing_affinity.api.cordons import DeviceName, cordoned_device
 from sharing_affinity.api.record import decode, matches
+from sharing_affinity.api.taints import parse_taint_rule
 from sharing_affinity.engine import Release
+from sharing_affinity.runtime.drain.holders import claim_names
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError
@@ -153,6 +156,12 @@ async def fenced_devices(client: Client) -> dict[str, int]:
     return counts
 
 
+async def cordoned_devices(client: Client) -> list[DeviceName]:
+    """The devices that an administrator has drained. They may be broken, so their cordons stay."""
+    rules = map(parse_taint_rule, await snapshot.read(client, [TAINT_RULES]))
+    return sorted(set(filter(None, map(cordoned_device, rules))))
+
+
 class Remover:
     """Removes leftovers one by one, at a low rate."""
 
@@ -277,11 +286,7 @@ def _used_claims(pods: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, str]]
     """Namespace and name of every claim that a pod references. A pod that has ended counts, because its
     kubelet may still use the claim."""
     for pod in pods:
-        namespace = pod["metadata"]["namespace"]
-        direct = (entry.get("resourceClaimName") for entry in pod["spec"].get("resourceClaims") or ())
-        statuses = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
-        made = (entry.get("resourceClaimName") for entry in statuses)
-        yield from ((namespace, name) for name in (*direct, *made) if name)
+        yield from ((pod["metadata"]["namespace"], name) for name in claim_names(pod))
 
 
 def _ours_on_pod(pod: Mapping[str, Any]) -> Iterator[str]:

@@ -53,12 +53,13 @@ async def served(client: Client, kinds: Iterable[Kind]) -> tuple[Kind, ...]:
 
 async def _in_served_version(client: Client, kind: Kind) -> Kind:
     for version in (kind.group_version, *kind.other_versions):
-        if await _serves(client, candidate := replace(kind, group_version=version)):
+        if await serves(client, candidate := replace(kind, group_version=version)):
             return candidate
     return kind
 
 
-async def _serves(client: Client, kind: Kind) -> bool:
+async def serves(client: Client, kind: Kind) -> bool:
+    """Whether the server has a kind in its version. Raises `ApiError`, `NoAnswerError`."""
     try:
         answer = await client.request("GET", f"/apis/{kind.group_version}")
     except ApiError as error:

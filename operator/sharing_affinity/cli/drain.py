@@ -1,0 +1,81 @@
+"""``sharing-affinity drain``: cordon a device, and evict the pods that use it."""
+
+from __future__ import annotations
+
+import argparse
+import math
+import signal
+
+from sharing_affinity.cli import _arguments, _device
+from sharing_affinity.command_errors import GOOD
+
+_EPILOG = """\
+examples:
+  sharing-affinity drain device node-1/eth1 --dry-run
+  sharing-affinity drain device node-1/eth1 --timeout 10m
+  sharing-affinity uncordon device node-1/eth1
+
+Exit code: 0 if the device is empty, 1 if it is not. The cordon stays.
+"""
+
+arrange = _device.arrange
+
+
+def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    parser = subparsers.add_parser(
+        "drain",
+        help="cordon a device, and evict the pods that use it",
+        description="Keep new claims off a device, evict its pods, and wait until their claims are released. "
+        "PodDisruptionBudgets apply. Needs ClusterRole sharing-affinity-drain.",
+        epilog=_EPILOG,
+    )
+    _device.add_arguments(parser)
+    add = parser.add_argument
+    add(
+        "--force",
+        action="store_true",
+        help="also evict pods without a controller, and pods whose replacements can return to the device",
+    )
+    add("--delete-emptydir-data", action="store_true", help="also evict pods with an emptyDir volume")
+    add(
+        "--grace-period",
+        type=int,
+        default=-1,
+        metavar="SECONDS",
+        help="give each pod this long to end; if negative, its own grace period (default: -1)",
+    )
+    add(
+        "--timeout",
+        type=_time,
+        default=0.0,
+        metavar="TIME",
+        help="give up after this long, for example 10m; 0 waits for ever (default: 0s)",
+    )
+    add(
+        "--settle",
+        type=_time,
+        default=10.0,
+        metavar="TIME",
+        help="expect allocations that were under way for this long after the cordon (default: 10s)",
+    )
+    _arguments.add_cluster(parser)
+
+
+def _time(text: str) -> float:
+    seconds = _arguments.duration(text)
+    if not 0 <= seconds < math.inf:
+        raise argparse.ArgumentTypeError(f'must be 0 or a duration like 30s or 5m, not "{text}"')
+    return seconds
+
+
+def run(args: argparse.Namespace) -> int:
+    """Exit codes: 0 drained, 1 not finished, 2 bad input, 3 no access to the cluster."""
+    from sharing_affinity.cli import _access
+    from sharing_affinity.runtime.drain import obstacles, procedure
+
+    consent = obstacles.Consent(args.force, args.delete_emptydir_data)
+    options = procedure.Options(consent, args.dry_run, args.grace_period, args.timeout or None, args.settle)
+    # Like Ctrl-C, so that the output says that the cordon stays.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    _access.ask(args, lambda client: procedure.drain(client, args.name, args.driver, options))
+    return GOOD

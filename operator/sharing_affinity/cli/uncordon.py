@@ -1,0 +1,50 @@
+"""``sharing-affinity uncordon``: let claims have a drained device again."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from typing import TYPE_CHECKING
+
+from sharing_affinity.cli import _arguments, _device
+from sharing_affinity.command_errors import GOOD
+
+if TYPE_CHECKING:
+    from sharing_affinity.runtime.kube.client import Client
+
+arrange = _device.arrange
+
+
+def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    parser = subparsers.add_parser(
+        "uncordon",
+        help="let claims have a drained device again",
+        description="Delete the DeviceTaintRule that drain has created for a device. "
+        "Needs ClusterRole sharing-affinity-drain.",
+    )
+    _device.add_arguments(parser)
+    _arguments.add_cluster(parser)
+
+
+def run(args: argparse.Namespace) -> int:
+    """Exit codes: 0 the device has no cordon, 2 bad input, 3 no access to the cluster."""
+    from sharing_affinity.cli import _access
+
+    _access.ask(args, lambda client: _uncordon(client, args))
+    return GOOD
+
+
+async def _uncordon(client: Client, args: argparse.Namespace) -> None:
+    from sharing_affinity.runtime.drain import rights
+    from sharing_affinity.runtime.drain.cordons import Rules, announce
+
+    rules = await Rules.read(client)
+    device = await rules.find_device(args.name, args.driver)
+    cordons = rules.cordons(device)
+    if cordons and args.dry_run != "client":
+        await rights.require(client, [("delete", rules.kind, "")])
+        for rule in cordons:
+            await rules.delete(rule, dry_run=args.dry_run == "server")
+    announce(device, "uncordoned" if cordons else "already uncordoned", args.dry_run)
+    for rule in rules.other_taints(device):
+        print(f"warning: DeviceTaintRule {rule.meta.name} still taints the device", file=sys.stderr)

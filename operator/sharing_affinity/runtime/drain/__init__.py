@@ -1,0 +1,1 @@
+"""The work of the commands ``drain`` and ``uncordon``. The operator does not use it."""
