@@ -40,6 +40,7 @@ nav:
       - Where pods land: placement.md
       - Important pods get a device: preemption.md
       - My pod is pending: pending.md
+      - Try manifests: files.md
   - Operate:
       - Install: install.md
       - Platforms: platforms.md

@@ -15,11 +15,14 @@ Exit codes: 0 good, 1 findings or not placed, 2 bad input, 3 no access to the cl
 from __future__ import annotations
 
 import argparse
+import atexit
+import gc
 import importlib
 import os
 import pkgutil
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from typing import Any, NoReturn, Protocol, cast
 
 from sharing_affinity import __version__
@@ -37,9 +40,10 @@ examples:
   sharing-affinity help locks            all options of a command
 """
 _GLOBAL_FLAGS = ("--kubeconfig", "--context", "--namespace", "-n")
-"""The flags of kubectl that may stand before the command. Each has a value."""
+"""The global flags of kubectl that commands have. Each has a value."""
 _WITHOUT_CLUSTER = ("completion", "eval", "help", "lint", "version")
 _OUT_OF_MEMORY = -1
+_YOUNG_OBJECTS = 2_000_000
 
 
 class Subcommand(Protocol):
@@ -114,17 +118,35 @@ def make_parser() -> tuple[argparse.ArgumentParser, dict[str, Subcommand]]:
     return parser, known
 
 
-def _command_first(argv: Sequence[str]) -> list[str]:
-    """Move global flags behind the command and its words. As in kubectl, a command that has no use for them
-    ignores them."""
-    at = 0
-    while at < len(argv) and (argv[at].partition("=")[0] in _GLOBAL_FLAGS or argv[at].startswith("-n")):
-        at += 2 if argv[at] in _GLOBAL_FLAGS else 1
-    flags, words = argv[:at], list(argv[at:])
-    if not words or words[0] in _WITHOUT_CLUSTER or words[0].startswith("-"):
-        return words
+@contextmanager
+def _few_collections() -> Iterator[None]:
+    """Files become millions of objects that stay. Looking for garbage among them took a third of the time."""
+    before = gc.get_threshold()
+    gc.set_threshold(_YOUNG_OBJECTS)
+    try:
+        yield
+    finally:
+        # Count all objects as old without a look at them, and leave them to the system at the exit.
+        gc.freeze()
+        gc.unfreeze()
+        atexit.register(gc.freeze)
+        gc.set_threshold(*before)
+
+
+def _command_first(argv: Sequence[str], commands: Collection[str]) -> list[str]:
+    """Move the flags before the command behind its words. As in kubectl, a command ignores the global flags
+    that it has no use for."""
+    flags: list[str] = []
+    own: list[str] = []
+    words = list(argv)
+    while words and words[0] not in commands:
+        is_global = words[0].partition("=")[0] in _GLOBAL_FLAGS or words[0].startswith("-n")
+        size = 2 if words[0] in _GLOBAL_FLAGS else 1
+        flags, own, words = flags + words[:size], own + ([] if is_global else words[:size]), words[size:]
+    if not words or (own and own[0] in ("-h", "--help", "--version")) or (own and own[0][:1] != "-"):
+        return own + words
     end = next((i for i, word in enumerate(words) if word.startswith("-") and word != "-"), len(words))
-    return [*words[:end], *flags, *words[end:]]
+    return [*words[:end], *(own if words[0] in _WITHOUT_CLUSTER else flags), *words[end:]]
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -134,7 +156,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         from argcomplete import autocomplete
 
         autocomplete(parser, always_complete_options=False)
-    words = _command_first(sys.argv[1:] if argv is None else argv)
+    words = _command_first(sys.argv[1:] if argv is None else argv, {*known, *_WITHOUT_CLUSTER})
     if not words or words[0] == "help":
         words = [*words[1:2], "--help"]
     elif words[0] == "version":
@@ -150,7 +172,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         args.target += more
     code = GOOD
     try:
-        code = known[args.command].run(args)
+        with _few_collections() if vars(args).get("filename") else nullcontext():
+            code = known[args.command].run(args)
         sys.stdout.flush()
     except CommandError as error:
         print(error if error.located else f"sharing-affinity {args.command}: {error}", file=sys.stderr)

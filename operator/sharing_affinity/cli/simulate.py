@@ -116,6 +116,8 @@ def run(args: argparse.Namespace) -> int:
 
         simulation = _what_if.load(args)
     else:
+        if args.context or args.kubeconfig:
+            warn(["no cluster is read without --cluster"])
         simulation = load_files(args, options_of(args))
     offline.run(simulation)
     warn(controller_manager.stalled(simulation))

@@ -6,44 +6,46 @@ A new pod counts as available when it has its devices, or when it needs none of 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from sharing_affinity.api import Pod, parse_pod
+from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine import Applied, Gone, NotServed, Placed, PodKey, Reason
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import claim_templates
 from sharing_affinity.manifests.inventory import EPOCH
 
 
-def admit(simulation: Simulation, raw: JSON, pod: Pod, owned: Mapping[tuple[str, str], str]) -> list[JSON]:
-    """Add a pod, and the missing claims of its templates. Returns these objects for the engine, the pod last.
+def admit(simulation: Simulation, pod: Pod, owned: Mapping[tuple[str, str], str]) -> Pod:
+    """Add a pod, and the missing claims of its templates. Returns the pod with the names of these claims.
 
     ``owned`` has the names of generated claims that exist, by the pod's UID and its name for the claim.
     """
     simulation.every_pod[pod.key] = pod
     if not pod.finished and not pod.node_name and not pod.meta.deleting:
         simulation.pods[pod.key] = pod
-    namespace, made, statuses = pod.meta.namespace, [], []
+    entries = []
     for entry in pod.claims:
-        if not entry.generated or entry.claim or entry.not_needed or pod.finished:
-            continue
-        name = owned.get((pod.meta.uid, entry.name))
-        if name is None:
-            template = simulation.templates.get((namespace, entry.template))
-            if template is None:
-                simulation.notes[pod.key] = f"ResourceClaimTemplate {entry.template} does not exist"
-                continue
-            claim = claim_templates.generate(
-                pod, entry.name, template, lambda n: (namespace, n) in simulation.claims
-            )
-            name = claim["metadata"]["name"]
-            simulation.claims[namespace, name] = claim
-            made.append(claim)
-        statuses.append({"name": entry.name, "resourceClaimName": name})
-    if statuses:
-        status = dict(raw.get("status") or {})
-        status["resourceClaimStatuses"] = [*(status.get("resourceClaimStatuses") or []), *statuses]
-        raw = {**raw, "status": status}
-    return [*made, raw]
+        simulation.users[pod.meta.namespace, entry.claim] += 1
+        if entry.generated and not entry.claim and not entry.not_needed and not pod.finished:
+            name = owned.get((pod.meta.uid, entry.name)) or _generate(simulation, pod, entry)
+            entry = replace(entry, claim=name)
+        entries.append(entry)
+    return pod if tuple(entries) == pod.claims else replace(pod, claims=tuple(entries))
+
+
+def _generate(simulation: Simulation, pod: Pod, entry: PodClaim) -> str:
+    """Make the claim of a template, and return its name. Empty if there is no such template."""
+    namespace, claims = pod.meta.namespace, simulation.claims
+    template = simulation.templates.get((namespace, entry.template))
+    if template is None:
+        simulation.notes[pod.key] = f"ResourceClaimTemplate {entry.template} does not exist"
+        return ""
+    claim = claim_templates.generate(pod, entry.name, template, lambda name: (namespace, name) in claims)
+    name: str = claim["metadata"]["name"]
+    claims[namespace, name] = claim
+    simulation.engine.observe(Applied(claim), EPOCH)
+    return name
 
 
 def delete(simulation: Simulation, pod: Pod) -> None:
@@ -95,11 +97,10 @@ def _step(simulation: Simulation, rollout: Rollout) -> bool:
         lacking += bool(old[0].node_name)
         delete(simulation, old.popleft())
     while new and len(old) - len(new) < plan.surge:
-        pod = parse_pod(new[0])
+        pod = parse_pod(new.popleft())
         if (finished := simulation.every_pod.get(pod.key)) is not None:
             delete(simulation, finished)
-        for raw in admit(simulation, new.popleft(), pod, {}):
-            simulation.engine.observe(Applied(raw), EPOCH)
+        simulation.engine.take("Pod", admit(simulation, pod, {}), EPOCH)
         rollout.starting.append(pod.key)
     return before != (len(new), len(old))
 

@@ -12,7 +12,9 @@ from typing import Final
 
 from sharing_affinity.api import (
     BadObject,
+    Claim,
     KubernetesVersion,
+    Pod,
     fence_of,
     names,
     parse_affinity_driver,
@@ -20,9 +22,7 @@ from sharing_affinity.api import (
     parse_class,
     parse_pod,
 )
-from sharing_affinity.api.cost_advice import cost_advice
 from sharing_affinity.api.reader import Reader
-from sharing_affinity.api.reasons import SliceReason
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.inspection import controller_manager
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
@@ -51,7 +51,7 @@ def load(
     documents = read(files, recursive)
     version = version or kinds.kubernetes_version(documents, options.kubernetes_version)
     simulation = build(documents, replace(options, kubernetes_version=version), namespace)
-    warn(simulation.warnings)
+    warn(simulation.warnings if documents else ["the input has no objects"])
     return simulation
 
 
@@ -73,26 +73,32 @@ class _Loader:
         self._inventory, self._defaults = inventory, PodDefaults(inventory)
         self._engine = Engine(replace(options, bind_wait=0.0))  # no pod is ever bound
         self._simulation = Simulation(self._engine, {}, {}, {})
-        self._owned: dict[tuple[str, str], str] = {}
-        self._pods: list[JSON] = []
+        self._claims: list[Claim] = []
+        self._pods: list[Pod] = []
 
     def load(self) -> Simulation:
         inventory, simulation = self._inventory, self._simulation
-        # Pods come last, because they need their claims and templates.
-        for document in sorted(inventory.objects.values(), key=lambda one: one.raw["kind"] == "Pod"):
+        for document in inventory.objects.values():
             try:
                 self._take(document)
             except BadObject as error:
                 found = inventory.problems if document.origin else simulation.warnings
                 found.append(document.describe(error.path, error.problem))
+                if document.raw["kind"] == "ResourceClaim":  # in a cluster, it still holds its devices
+                    self._engine.observe(Applied(document.raw), EPOCH)
         plans = workloads.plans(inventory, self._defaults)
         if inventory.problems:
             raise InputError(dict.fromkeys(inventory.problems))
         made = [document for plan in plans for document in self._start(plan)]
         # Of two volume claims with one name, the later one counts.
         implied = volumes.implied([*made, *inventory.objects.values()], inventory.is_cluster)
-        for raw in (*implied, *simulation.claims.values(), *self._pods):
+        for raw in implied:
             self._engine.observe(Applied(raw), EPOCH)
+        for claim in self._claims:
+            self._engine.take("ResourceClaim", claim, EPOCH)
+        owned = {(claim.owner_pod, claim.pod_claim_name): claim.meta.name for claim in reversed(self._claims)}
+        for pod in [controller_manager.admit(simulation, pod, owned) for pod in self._pods]:
+            self._engine.take("Pod", pod, EPOCH)
         for pod in (pod for plan in plans for pod in plan.surplus):
             controller_manager.delete(simulation, pod)
         controller_manager.roll(simulation)
@@ -108,19 +114,15 @@ class _Loader:
         unknown: Iterable[str] = ()
         if kind == "Pod":
             if document.origin:
-                raw = {
-                    **raw,
-                    "spec": self._defaults.spec(document, Reader.document_of(raw, kind).obj("spec")),
-                }
-            pod = parse_pod(raw)
-            self._pods.append(controller_manager.admit(simulation, raw, pod, self._owned)[-1])
+                spec = Reader.document_of(raw, kind).obj("spec")
+                raw = {**raw, "spec": self._defaults.spec(document, spec)}
+            self._pods.append(pod := parse_pod(raw))
             unknown = pod.unsupported
         elif kind == "ResourceClaim":
-            # An invalid claim of a cluster still holds its devices.
-            simulation.claims[key] = raw
             claim = parse_claim(raw)
             claim_templates.check_requests(claim, Reader.document_of(raw, kind))
-            self._owned.setdefault((claim.owner_pod, claim.pod_claim_name), claim.meta.name)
+            simulation.claims[key] = raw
+            self._claims.append(claim)
             unknown = claim.unsupported
         elif kind == TEMPLATE:
             unknown = [f"spec.{path}" for path in claim_templates.checked(raw).unsupported]
@@ -129,9 +131,8 @@ class _Loader:
             if problem := self._engine.observe(Applied(raw), EPOCH).problem:
                 raise problem
             if kind in ("DeviceClass", names.DRIVER_KIND):
-                unknown = (
-                    parse_class(raw) if kind == "DeviceClass" else parse_affinity_driver(raw)
-                ).unsupported
+                view = parse_class(raw) if kind == "DeviceClass" else parse_affinity_driver(raw)
+                unknown = view.unsupported
         for path in unknown:
             self._inventory.notes.add(document, path, _UNKNOWN_FIELD)
 
@@ -148,16 +149,13 @@ class _Loader:
         for status in engine.driver_statuses(EPOCH):
             document = inventory.objects[names.DRIVER_KIND, "", status.name]
             if not status.accepted:
-                self._refuse(document, status.accepted_reason, status.accepted_message)
+                self._refuse(document, status.accepted_message)
             elif not status.fenced:
                 engine.observe(Applied(fence_of(status.name, status.uid)), EPOCH)
         for document in inventory.of_kind(names.SLICE_KIND):
             found = engine.slice_status(document.raw["metadata"]["name"])
             if found is not None and not found.accepted:
-                self._refuse(document, found.accepted_reason, found.accepted_message)
+                self._refuse(document, found.accepted_message)
 
-    def _refuse(self, document: Document, reason: str, message: str) -> None:
-        if reason == SliceReason.TOO_EXPENSIVE:
-            entries = document.raw["spec"]["sharingAffinity"]
-            message += f"; {cost_advice(*(entry['expression'] for entry in entries))}"
+    def _refuse(self, document: Document, message: str) -> None:
         self._inventory.notes.add(document, "spec.sharingAffinity", f"not accepted: {message}")

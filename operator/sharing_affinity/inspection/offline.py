@@ -66,8 +66,8 @@ def _settle(simulation: Simulation) -> None:
     decisions = simulation.decisions
     for decided in simulation.engine.run_until_settled(EPOCH, _no_uuid):
         if isinstance(decided.decision, Placed):
-            decisions[decided.pod] = placed = _derive_ids(decided.decision)
-            _write(simulation, placed)
+            decisions[decided.pod] = decided.decision
+            _write(simulation, decided.decision)
             continue
         for pod in decided.pods:
             if not isinstance(decisions.get(pod), Placed):
@@ -101,42 +101,48 @@ def _no_uuid() -> str:
 
 
 def _derived(write: ClaimWrite) -> ClaimWrite:
-    moment = int.from_bytes(hashlib.sha256(write.uid.encode()).digest()[:4]) % (365 * 24 * 3600)
-    timestamp = format_time(EPOCH + moment)
-    results = []
-    recorded = []
-    for index, (result, entry) in enumerate(
-        zip(write.allocation["devices"]["results"], write.record.results, strict=True)
-    ):
-        if "shareID" in result:
-            share = naming.uid(f"{write.uid}/{index}")
-            result, entry = {**result, "shareID": share}, replace(entry, share_id=share)
-        results.append(result)
-        recorded.append(entry)
-    allocation = {
-        **write.allocation,
-        "devices": {**write.allocation["devices"], "results": results},
-        "allocationTimestamp": timestamp,
-    }
-    record = records.Record(write.record.attempt, timestamp, tuple(recorded))
+    allocation = _allocation(write)
+    recorded = tuple(
+        replace(entry, share_id=result["shareID"]) if "shareID" in result else entry
+        for result, entry in zip(allocation["devices"]["results"], write.record.results, strict=True)
+    )
+    record = records.Record(write.record.attempt, allocation["allocationTimestamp"], recorded)
     return replace(write, allocation=allocation, record=record)
 
 
+def _allocation(write: ClaimWrite) -> JSON:
+    """The allocation of a write, with share IDs and a time that are derived from the claim's UID."""
+    moment = int.from_bytes(hashlib.sha256(write.uid.encode()).digest()[:4]) % (365 * 24 * 3600)
+    results = [
+        {**result, "shareID": naming.uid(f"{write.uid}/{index}")} if "shareID" in result else result
+        for index, result in enumerate(write.allocation["devices"]["results"])
+    ]
+    return {
+        **write.allocation,
+        "devices": {**write.allocation["devices"], "results": results},
+        "allocationTimestamp": format_time(EPOCH + moment),
+    }
+
+
 def _write(simulation: Simulation, placed: Placed) -> None:
-    """Apply a decision: the engine observes the claims as allocated."""
-    for write in placed.writes:
-        key = (write.namespace, write.name)
+    """Store a decision in its claims.
+
+    The engine has assumed it, so its devices count already. To observe the claims costs as much as the
+    decision. So that is done only if a gang, a rollout, or another pod with the same claim waits for it.
+    """
+    keys = [(write.namespace, write.name) for write in placed.writes]
+    shared = any(simulation.users[key] > 1 for key in keys)
+    awaited = shared or simulation.rollouts or simulation.every_pod[placed.pod].group
+    for key, write in zip(keys, placed.writes, strict=True):
         raw = simulation.claims[key]
-        annotations = {
-            **(raw["metadata"].get("annotations") or {}),
-            names.RECORD_ANNOTATION: records.encode(write.record.with_attempt("simulated")),
-        }
         status = {
             **(raw.get("status") or {}),
-            "allocation": dict(write.allocation),
+            "allocation": _allocation(write),
             "reservedFor": [write.reserved_for],
         }
-        raw = {**raw, "metadata": {**raw["metadata"], "annotations": annotations}, "status": status}
-        simulation.claims[key] = raw
-        simulation.engine.observe(Applied(raw), EPOCH)
-    extract_all(simulation.engine)
+        simulation.claims[key] = raw = {**raw, "status": status}
+        if awaited:
+            record = records.encode(_derived(write).record.with_attempt("simulated"))
+            annotations = {**(raw["metadata"].get("annotations") or {}), names.RECORD_ANNOTATION: record}
+            raw["metadata"] = {**raw["metadata"], "annotations": annotations}
+            simulation.engine.observe(Applied(raw), EPOCH)

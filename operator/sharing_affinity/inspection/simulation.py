@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -40,6 +40,8 @@ class Simulation:
     outage: Finding | None = None
     """Why the operator of the cluster allocates nothing."""
     templates: dict[tuple[str, str], JSON] = field(default_factory=dict)
+    users: Counter[PodKey] = field(default_factory=Counter)
+    """How many pods have named each claim."""
     rollouts: list[Rollout] = field(default_factory=list)
 
     def as_json(self) -> JSON:

@@ -13,6 +13,7 @@ from sharing_affinity.manifests.yaml_values import TOO_DEEP, Builder, Parsed, Re
 
 _VISIBLE: Final = re.compile(r"[^\s\ufeff]|\Z")
 _AFTER_PUNCTUATION: Final = re.compile(r"[^\s,:]")
+_JSON_OBJECT: Final = re.compile(r'\{\s*["/]')
 _SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F]")
 
 
@@ -52,8 +53,8 @@ def documents(text: str, repeated: Repeated) -> Iterator[Parsed]:
     try:
         yield from Builder(text, end, repeated).documents()
     except TextError as error:
-        # The format that got further is the one that was meant.
-        raise (not_json if not_json and not_json.offset > error.offset else error) from None
+        meant_json = _JSON_OBJECT.match(text, offset) and text.find("\n---", offset) < 0
+        raise (not_json if not_json and meant_json and str(error).startswith("not YAML") else error) from None
 
 
 def _next(pattern: re.Pattern[str], text: str, offset: int) -> int:

@@ -48,6 +48,16 @@ def events(text: str, offset: int, indent: int = 0) -> Callable[[], Any]:
     return next_event
 
 
+def _likely_cause(text: str, offset: int) -> str:
+    """Name what editors and web pages put into YAML, and what is hard to see there."""
+    if text.startswith("\t", offset):
+        return "; indent with blanks, not with tabs"
+    if text.startswith("```", offset):
+        return "; remove the Markdown fence"
+    near = "".join(text[max(offset - 1000, 0) : offset + 1].split("\n")[-2:])
+    return "; replace the no-break space on this line or the one above" if "\xa0" in near else ""
+
+
 class Parsed(NamedTuple):
     """A document, with its offset and the offsets of its ``items`` if these are known."""
 
@@ -108,7 +118,7 @@ class Builder:
                     yield self._document(self._next())
         except yaml.MarkedYAMLError as error:
             offset = self._offset + (error.problem_mark.index if error.problem_mark else 0)
-            problem = f"not YAML: {error.problem or error.context}"
+            problem = f"not YAML: {error.problem or error.context}{_likely_cause(self._text, offset)}"
             # Newer versions of libyaml have a limit of their own, and look ahead.
             raise TextError(offset, TOO_DEEP if "nesting depth" in problem else problem) from None
         except yaml.reader.ReaderError as error:

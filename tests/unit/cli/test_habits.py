@@ -254,3 +254,19 @@ def test_the_namespace_may_stand_before_the_command(cli, flags):
         == 'no pending pods with claims in namespace "team"\n'
     )
     assert cli.run(*flags, "lint", "-f", file)[0] == 0
+
+
+def test_other_flags_before_the_command_are_those_of_the_command(cli):
+    assert cli.run("-o", "json", "--context", "x", "lint", "-f", NIC) == cli.run(
+        "lint", "-f", NIC, "-o", "json"
+    )
+    assert "locks: unknown argument --as x" in cli.run("--as", "x", "locks")[2]
+    assert 'unknown command "lokcs"; did you mean "locks"?' in cli.run("--context", "x", "lokcs")[2]
+
+
+def test_simulate_says_what_it_has_not_read(cli):
+    assert cli.run("simulate", "-f", cli.file())[2] == "warning: the input has no objects\n"
+    assert (
+        cli.run("--context", "x", "simulate", "-f", NIC)[2]
+        == "warning: no cluster is read without --cluster\n"
+    )

@@ -373,3 +373,11 @@ def test_lint_checks_a_sharing_affinity_driver(cli: Cli) -> None:
     assert code == 1
     assert "[compile]" in out
     assert "declared twice" in out
+
+
+def test_pods_that_share_a_claim_follow_the_first_one(cli: Cli) -> None:
+    content = simulate(cli, cli.file(*BASE, o.claim("c", "A"), o.pod("p", ["c"]), o.pod("q", ["c"])))
+    assert [(pod["node"], pod["reason"]) for pod in content["pods"]] == [
+        ("node-a", "Allocated"),
+        ("node-a", "AlreadyAllocated"),
+    ]

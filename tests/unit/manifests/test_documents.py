@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import subprocess
 import sys
 from pathlib import Path
 
@@ -105,7 +106,11 @@ def test_directories():
             "a: 1".encode("utf-16-le"),
             "1: not YAML: has the control character U+0000; UTF-16 needs a",
         ),
-        ('{"kind": "A",\n "b": 1\n "c": 2}', "3: not "),
+        ('{"kind": "A",\n "b": 1\n "c": 2}', "3: not JSON: Expecting ',' delimiter"),
+        ('{\n // note\n "a": 1,\n "b": 2 3: 4}', "2: not JSON"),
+        ("a:\n\tb: 1\n", "2: not YAML: found character that cannot start any token; indent with blanks"),
+        ("```yaml\na: 1\n", "1: not YAML: found character that cannot start any token; remove the Markdown"),
+        ("a:\xa01\nb: 2\n", "2: not YAML: mapping values are not allowed in this context; replace the no-"),
         ("kind: List\nitems: 1\n", "2: List: items is not a list"),
     ],
 )
@@ -185,3 +190,13 @@ def test_size_is_limited_for_files_and_standard_input_together(monkeypatch):
 
 def test_the_number_of_values_is_limited():
     assert "too many values: more than 16,000,000" in refusal(write(b"[" + b"{}," * (limits.VALUES // 2)))
+
+
+def test_a_lack_of_memory_is_no_traceback():
+    write(b'{"kind": "A", "x": [' + b"[[[[]]]]," * 3_000_000 + b"1]}")
+    limited = "ulimit -v 400000; exec $0 -m sharing_affinity simulate -f in.yaml"
+    done = subprocess.run(["sh", "-c", limited, sys.executable], capture_output=True, text=True)
+    message = (
+        "sharing-affinity simulate: the input is too large for the available memory; leave out objects\n"
+    )
+    assert (done.returncode, done.stderr) == (2, message)

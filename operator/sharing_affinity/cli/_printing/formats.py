@@ -59,7 +59,9 @@ def table(title: str, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> 
         print(title)
     for row in listed:
         cells = [_coloured(cell) + " " * (size - len(cell)) for cell, size in zip(row, widths, strict=False)]
-        last = textwrap.wrap(row[-1], room, break_long_words=False, break_on_hyphens=False) or [""]
+        last = [row[-1]]
+        if len(row[-1]) > room or not row[-1].isprintable():
+            last = textwrap.wrap(row[-1], room, break_long_words=False, break_on_hyphens=False) or [""]
         print("  ".join([*cells, _coloured(last[0])]).rstrip())
         for line in last[1:]:
             print(indent + line)
