@@ -91,7 +91,7 @@ async def _claims(client: Client) -> AsyncIterator[Finding]:
             for policy in policies:
                 for message in admission.refusals(policy, kind.plural, raw, params):
                     name = f"{kind.kind} {raw['metadata']['namespace']}/{raw['metadata']['name']}"
-                    remedy = "remove the toleration before you create the object again"
+                    remedy = "correct the object before you create it again"
                     yield Finding("claims", WRONG, f"{name} will be refused: {message}", remedy)
                     accepted = False
     if accepted:
