@@ -5,10 +5,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict
+from typing import Final
 
 from sharing_affinity.checks.verdicts import WRONG, Finding
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.command_errors import FINDINGS, GOOD
+
+_OTHER_COLUMNS: Final = 50
 
 
 def show(findings: Sequence[Finding], output: str) -> int:
@@ -17,6 +20,10 @@ def show(findings: Sequence[Finding], output: str) -> int:
     if output != "table":
         content = {"healthy": healthy, "findings": [asdict(finding) for finding in findings]}
         sys.stdout.write(formats.as_text(content, output))
+    elif any(len(finding.found) > formats.width() - _OTHER_COLUMNS for finding in findings):
+        # Only the last column is wrapped.
+        texts = [(f.verdict, f.check, f"{f.found}; {f.remedy}" if f.remedy else f.found) for f in findings]
+        formats.table("", ("VERDICT", "CHECK", "FOUND, AND WHAT TO DO"), texts)
     else:
         rows = [(finding.verdict, finding.check, finding.found, finding.remedy) for finding in findings]
         formats.table("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
