@@ -69,8 +69,10 @@ class Inventory:
         metadata = raw.get("metadata")
         if not isinstance(metadata, Mapping) or metadata.get("name") in (None, ""):
             raise InputError([f"{document.locate('metadata')}: {raw['kind']}: metadata.name is missing"])
-        given = Reader.document_of(raw, raw["kind"]).obj("metadata")
-        given.text("name")
+        root = Reader.document_of(raw, raw["kind"])
+        given = root.obj("metadata")
+        # Objects look at these fields of each other before their own check.
+        given.text("name"), given.text("uid"), root.obj("spec")
         filled = {
             key: value for key, value in metadata.items() if key not in ("resourceVersion", "namespace")
         }

@@ -261,3 +261,10 @@ def test_mistakes_have_file_line_and_field(cli, manifest, message):
     code, out, err = cli.run("simulate", "-f", cli.file(manifest))
     assert (code, out) == (2, "")
     assert re.fullmatch(rf".*objects.yaml:\d+: {manifest['kind']} default/w: .*{message}.*\n", err)
+
+
+def test_a_mistake_in_a_dump_is_reported_for_its_own_object(cli):
+    deployment, replica_set, _ = dump_of_deployment(1)
+    replica_set["metadata"]["uid"] = {}
+    code, _, err = cli.run("simulate", "-f", cli.file({**deployment, "spec": 1}, replica_set))
+    assert (code, [line.split(": ")[2] for line in err.splitlines()]) == (2, ["spec", "metadata.uid"])
