@@ -91,10 +91,12 @@ class Stage:
     kubelet: Kubelet
     story: Story
 
-    def pod(self, name: str, subnet: str | None) -> None:
+    def pod(self, name: str, subnet: str | None, **spec: str) -> None:
         """Create a pod that asks for one slot of a shared NIC, in a subnet."""
         template = f"nic-{subnet or 'without-subnet'}"
-        self.cluster.apply(claim_template(template, subnet), pod(name, template, self.kubelet.image, SLEEP))
+        body = pod(name, template, self.kubelet.image, SLEEP)
+        body["spec"] |= spec
+        self.cluster.apply(claim_template(template, subnet), body)
         self.story.show(f"kubectl apply -f {name}.yaml", f"pod/{name} created")
 
     def gone(self, *names: str) -> None:
@@ -165,6 +167,13 @@ def claim_template(name: str, subnet: str | None) -> dict[str, Any]:
         "spec": {"spec": {"devices": {"requests": [request], "config": [config]}}},
     }
 
+
+URGENT = {
+    "apiVersion": "scheduling.k8s.io/v1",
+    "kind": "PriorityClass",
+    "metadata": {"name": "demo-urgent", "labels": {"app": "demo"}},
+    "value": 1000,
+}
 
 #: Ends at SIGTERM at once, which `sleep` alone ignores as the first process of a container.
 SLEEP = ("timeout", "1d", "sleep", "1d")
@@ -284,15 +293,32 @@ def failover(stage: Stage) -> None:
     stage.lands_on("b-2", "eth2", "subnet-b")
 
 
+def preemption(stage: Stage) -> None:
+    story = stage.story
+    story.step("Turn on preemption, and create an urgent pod for subnet-d. c-1 is evicted.")
+    stage.product.operators(evict=True)
+    story.say(
+        "The operator now runs with --lock-preemption=evict. Both NICs are locked by pods of lower priority,"
+        " and eth1 has fewer holders."
+    )
+    stage.cluster.apply(URGENT)
+    stage.pod("urgent-d", "subnet-d", priorityClassName="demo-urgent")
+    message = wait_for("c-1 is evicted", lambda: operator_event(stage, "c-1", "EvictedFromDevice"))
+    story.show("kubectl events --for pod/c-1", message)
+    stage.kubelet.delete("c-1")
+    stage.lands_on("urgent-d", "eth1", "subnet-d")
+    expect("the locks", stage.locks(), {"eth1": {"subnet": "subnet-d"}, "eth2": {"subnet": "subnet-b"}})
+
+
 def joined(stage: Stage) -> bool:
     slices = stage.cluster.request("GET", METADATA)["items"]
     conditions = [c for s in slices for c in (s.get("status") or {}).get("conditions") or []]
     return any(c["type"] == "Joined" and c["status"] == "True" for c in conditions)
 
 
-def operator_event(stage: Stage, name: str) -> str | None:
-    """The text of the newest Event that the operator wrote on a pod."""
-    query = f"involvedObject.name={name},involvedObject.kind=Pod"
+def operator_event(stage: Stage, name: str, reason: str = "") -> str | None:
+    """The text of the newest Event that the operator wrote on a pod, with any reason or with this one."""
+    query = f"involvedObject.name={name},involvedObject.kind=Pod" + (f",reason={reason}" if reason else "")
     events = stage.cluster.request("GET", f"/api/v1/namespaces/default/events?fieldSelector={query}")["items"]
     ours = [e for e in events if e.get("reportingComponent") == "sharingaffinity.dev/operator"]
     return f"{ours[-1]['reason']}: {ours[-1]['message']}" if ours else None
@@ -312,11 +338,12 @@ def play(cluster: Cluster) -> None:
         pending(stage)
         release(stage)
         failover(stage)
+        preemption(stage)
         stage.story.act("Done")
         for line in kubelet.not_shown:
             stage.story.say(f"Not shown here: {line}")
         stage.story.good(f"every step succeeded in {stage.story.seconds():.0f} s")
-        stage.gone("no-subnet", "b-1", "b-2", "c-1")
+        stage.gone("no-subnet", "b-1", "b-2", "urgent-d")
     finally:
         installation.close()
 

@@ -33,8 +33,9 @@ class Installation(Protocol):
         when its devices (and its metadata, unless `--no-affinity`) are published."""
         ...
 
-    def operators(self) -> None:
-        """Install the operator in two replicas; returns when one leads and the other stands by."""
+    def operators(self, *, evict: bool = False) -> None:
+        """Install the operator in two replicas, in place of those that run; returns when one leads and the
+        other stands by. ``evict``: with ``--lock-preemption=evict`` and its right."""
         ...
 
     def leader(self) -> str:
@@ -85,8 +86,8 @@ class AsPods:
         self._rollout("daemonset", f"affinity-driver-{profile}", DRIVER_NAMESPACES[profile])
         product.wait_published(self._cluster, self._node.name, profile, "--no-affinity" not in flags)
 
-    def operators(self, *flags: str) -> None:
-        self._apply("overlays/default", *LEASE, *flags)
+    def operators(self, *flags: str, evict: bool = False) -> None:
+        self._apply("overlays/evict" if evict else "overlays/default", *LEASE, *flags)
         self._rollout("deployment", OPERATOR, NAMESPACE)
         wait_for("one of the operators leads", self._leader_or_none)
 
@@ -116,7 +117,8 @@ class AsPods:
         if self._cluster.ours:
             return
         # Pods first, while the driver can still unprepare their claims.
-        self._cluster.kubectl("delete", "pods,resourceclaimtemplates", "--selector=app=demo", timeout=180)
+        kinds = "pods,resourceclaimtemplates,priorityclasses"
+        self._cluster.kubectl("delete", kinds, "--selector=app=demo", timeout=180)
         self._delete(self._applied)
 
     def stop(self) -> None:
@@ -173,11 +175,16 @@ class AsProcesses:
             self._driver.stop()
         self._driver = self._product.driver(self._node, *self._driver_flags, *flags)
 
-    def operators(self) -> None:
+    def operators(self, *, evict: bool = False) -> None:
+        for process in self._operators:
+            process.stop()
         self._product.install("overlays/local")
-        self._operators = [self._product.operator("operator-1", *LEASE)]
+        if evict:
+            product.allow_evictions(self._product.cluster)
+        flags = (*LEASE, f"--lock-preemption={'evict' if evict else 'off'}")
+        self._operators = [self._product.operator("operator-1", *flags)]
         wait_for("operator-1 leads", functools.partial(self._leads, "operator-1"))
-        self._operators.append(self._product.operator("operator-2", *LEASE))
+        self._operators.append(self._product.operator("operator-2", *flags))
 
     def leader(self) -> str:
         names = [process.name for process in self._operators]

@@ -53,7 +53,7 @@ class Kubelet(Protocol):
         ...
 
     def delete(self, pod: str) -> None:
-        """Delete the pod and wait until it is gone."""
+        """Delete the pod, or let an evicted pod end, and wait until it is gone."""
         ...
 
 
@@ -93,7 +93,7 @@ class RealKubelet:
         return f"{events['items'][0]['reason']}: {events['items'][0]['message']}" if events["items"] else None
 
     def delete(self, pod: str) -> None:
-        self._cluster.kubectl("delete", "pod", pod, "--wait=true", timeout=90)
+        self._cluster.kubectl("delete", "pod", pod, "--wait=true", "--ignore-not-found", timeout=90)
 
 
 class PlayedKubelet:

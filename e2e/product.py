@@ -152,6 +152,12 @@ def command(cluster: Cluster, *args: str) -> str:
     return run.stdout
 
 
+def allow_evictions(cluster: Cluster) -> None:
+    """Give the operator the right to evict, until its manifests are applied again."""
+    right = MANIFESTS / "components/lock-eviction/right.yaml"
+    cluster.kubectl("patch", "clusterrole", OPERATOR_ACCOUNT, "--type=json", f"--patch-file={right}")
+
+
 def lease_holder(cluster: Cluster) -> str:
     """The identity in the operator's Lease, or nothing."""
     lease: dict[str, Any] = cluster.request("GET", LEASE)
