@@ -1,0 +1,95 @@
+"""An eviction with real kubelets, and with operator and driver as pods from the shipped manifests."""
+
+import json
+
+import pytest
+from harness.operator import STEADY_LEASE
+from harness.scene import SETTLE, Scene, start_driver
+
+from e2e import demo, images, product
+from e2e.cluster import wait_for
+from e2e.installation import AsPods
+
+pytestmark = pytest.mark.e2e
+
+URGENT = {"priorityClassName": demo.URGENT["metadata"]["name"]}
+REPLICAS = 2
+
+
+@pytest.fixture
+def scene(two_nodes, namespace):
+    scene = Scene(two_nodes, AsPods(two_nodes, two_nodes.nodes()[0]), namespace)
+    try:
+        two_nodes.apply(demo.URGENT)
+        scene.product.operators(*STEADY_LEASE, SETTLE, evict=True)
+        start_driver(scene)
+        yield scene
+    finally:
+        # Pods first, while the driver can still unprepare their claims.
+        two_nodes.kubectl("-n", namespace, "delete", "deployments,pods", "--all", timeout=120)
+        wait_for("the claims are gone", lambda: not scene.claims())
+        two_nodes.kubectl("delete", "priorityclass", URGENT["priorityClassName"])
+        scene.product.stop()
+
+
+def serve(scene, subnet):
+    """Start a Deployment."""
+    template, labels = demo.claim_template("web", subnet), {"app": "web"}
+    template["metadata"]["namespace"] = scene.namespace
+    pods = {"metadata": {"labels": labels}, "spec": demo.pod("web", "web", images.TEST)["spec"]}
+    spec = {"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": pods}
+    metadata = {"name": "web", "namespace": scene.namespace}
+    deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
+    scene.cluster.apply(template, deployment)
+
+
+def replicas(scene, without=frozenset()):
+    """The names of the Deployment's pods, once all are there."""
+
+    def complete():
+        pods = scene.get(f"/api/v1/namespaces/{scene.namespace}/pods?labelSelector=app=web")["items"]
+        names = {pod["metadata"]["name"] for pod in pods} - without
+        return names if len(names) == REPLICAS else None
+
+    return wait_for("the Deployment has its pods", complete)
+
+
+def pods_with_event(scene, reason):
+    events = scene.get(f"/api/v1/namespaces/{scene.namespace}/events?fieldSelector=reason={reason}")
+    return {event["involvedObject"]["name"] for event in events["items"]}
+
+
+def in_driver(scene, verb, *arguments):
+    (driver,) = scene.product.pods(product.DRIVER_NAMESPACE, "affinity-driver-nic")
+    return scene.cluster.kubectl("-n", product.DRIVER_NAMESPACE, verb, driver, *arguments)
+
+
+def programmed(scene, device):
+    """The values in the mock hardware."""
+    registers = f"/var/lib/kubelet/plugins/{product.NIC_DRIVER}/hardware/{device}.json"
+    return json.loads(in_driver(scene, "exec", "--", "cat", registers))["values"]
+
+
+def test_the_nic_changes_its_subnet_after_an_eviction(scene):
+    scene.pod("peer", "b", **URGENT)
+    assert scene.place("peer") == ("eth1", "b")
+    serve(scene, "a")
+    victims = replicas(scene)
+    assert {scene.place(name) for name in victims} == {("eth2", "a")}
+    assert programmed(scene, "eth2") == {"subnet": "a"}
+
+    scene.pod("urgent", "c", **URGENT)
+
+    assert scene.place("urgent") == ("eth2", "c")
+    assert programmed(scene, "eth2") == {"subnet": "c"}
+    wait_for("each victim has an Event", lambda: pods_with_event(scene, "EvictedFromDevice") == victims)
+    replacements = replicas(scene, without=victims)
+    assert all(scene.waits(name) for name in replacements)
+    assert scene.locks() == {"eth1": ("Locked", {"subnet": "b"}, 1), "eth2": ("Locked", {"subnet": "c"}, 1)}
+
+    scene.delete("urgent")
+
+    assert {scene.place(name) for name in replacements} == {("eth2", "a")}
+    assert programmed(scene, "eth2") == {"subnet": "a"}
+    assert pods_with_event(scene, "FailedPrepareDynamicResources") == set()
+    assert "claim refused" not in in_driver(scene, "logs")
