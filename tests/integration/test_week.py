@@ -1,8 +1,8 @@
-"""A week of cluster life in fast motion: the operator with its shipped settings among apps that come and go,
+"""A week of cluster life in fast motion: the operator among apps that come and go, priorities and evictions,
 rolling updates, lost nodes, driver upgrades, hundreds of hopeless pods, and restarts of every component.
 
-Each seed is a plan (`harness.week.plan`), so a seed that fails can be played again. The long week is played
-once more without the operator, on devices that kube-scheduler allocates itself.
+Each seed is a plan (`harness.week.plan`), so a seed that fails can be played again. The long week is also
+played with preemption off, and without the operator, on devices that kube-scheduler allocates itself.
 """
 
 from __future__ import annotations
@@ -17,16 +17,18 @@ from typing import NamedTuple
 import pytest
 from harness.operator import Process, eventually, install
 from harness.week.allocations import Allocations
+from harness.week.evictions import Evictions
 from harness.week.feed import Change, follow
 from harness.week.judge import Judge
 from harness.week.kubelets import Kubelets
 from harness.week.manifests import node_name
-from harness.week.plan import LoseNode, Size, draw
+from harness.week.plan import FILLER, End, LoseNode, Size, Start, draw, urgent
 from harness.week.player import Player, Restarts
 
 from e2e import interrupts, local
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
+from e2e.product import allow_evictions
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.login import Login
 
@@ -51,7 +53,7 @@ VIEWS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
 
 @pytest.mark.parametrize("seed", [0])
 def test_a_short_week(seed: int) -> None:
-    with started() as cluster, Operator(cluster) as operator:
+    with started() as cluster, Operator(cluster, "evict") as operator:
         asyncio.run(play(cluster, seed, SHORT, operator))
 
 
@@ -63,14 +65,17 @@ def test_a_short_week(seed: int) -> None:
 )
 def test_a_week_and_the_same_without_the_operator(seed: int, size: Size, scheduler_qps: int) -> None:
     """The operator has its default of 50 requests per second, which is also that of kube-scheduler."""
-    with started(scheduler_qps) as cluster, Operator(cluster) as operator:
-        ours = asyncio.run(play(cluster, seed, size, operator))
+    outcomes = {}
+    for mode in ("evict", "off"):
+        with started(scheduler_qps) as cluster, Operator(cluster, mode) as operator:
+            outcomes[mode] = asyncio.run(play(cluster, seed, size, operator))
     with started(scheduler_qps) as cluster:
         stock = asyncio.run(play(cluster, seed, size, None))
 
-    print(f"operator/kube-scheduler: p50 {ours.p50 / stock.p50:.2f}, p99 {ours.p99 / stock.p99:.2f}")
+    for mode, ours in outcomes.items():
+        print(f"{mode}/kube-scheduler: p50 {ours.p50 / stock.p50:.2f}, p99 {ours.p99 / stock.p99:.2f}")
     if size is CALM:
-        assert ours.refused == []
+        assert outcomes["evict"].refused == outcomes["off"].refused == []
 
 
 class Outcome(NamedTuple):
@@ -95,14 +100,18 @@ def started(scheduler_qps: int = 1000) -> Iterator[Cluster]:
 
 
 class Operator:
-    """One operator with its shipped settings, in place of the Deployment that would start it again."""
+    """One operator with its shipped settings and a mode of preemption, in place of the Deployment that would
+    start it again."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, mode: str) -> None:
+        self.mode = mode
         self._kubeconfig = install(cluster)
+        if mode == "evict":
+            allow_evictions(cluster)
         self.process = self._start()
 
     def _start(self) -> Process:
-        return Process(self._kubeconfig, "--log-level", "info")
+        return Process(self._kubeconfig, "--log-level", "info", "--lock-preemption", self.mode)
 
     def __enter__(self) -> Operator:
         eventually("the operator to allocate", self.process.allocating, process=self.process)
@@ -128,6 +137,7 @@ class Operator:
 async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | None) -> Outcome:
     """Play the seed's plan, let the cluster come to rest, end everything; fail on what the judge finds."""
     judge, allocations, plan = Judge(keyed=operator is not None), Allocations(), draw(seed, size)
+    evictions, evicts = Evictions(), operator is not None and operator.mode == "evict"
     async with Client(Login(str(cluster.kubeconfig))) as client:
         kubelets = Kubelets(client)
 
@@ -135,6 +145,7 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
             for pod, there in changes:
                 judge.see_pod(pod, there, time.monotonic())
                 allocations.see_pod(pod, there)
+                evictions.see_pod(pod, there)
                 kubelets.see(pod, there)
 
         def see_claims(changes: Sequence[Change]) -> None:
@@ -159,17 +170,23 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
         began = time.monotonic()
         await player.play(plan)
         took = time.monotonic() - began
-        left_behind = await rest(judge.left_behind)
+        if evicts and not evictions.victims:
+            # On a slow machine, all urgent jobs can come before the filler has its devices.
+            await rest(judge.left_behind)
+            await player.play([(0, Start(urgent("late")))])
+            await rest(lambda: [] if evictions.victims else ["an eviction"])
+        await player.play([(0, End(FILLER))])
+        left_behind = await rest(lambda: judge.left_behind() + judge.closed() + evictions.plans_left())
         await player.end()
-        leaks = await rest(judge.leaks)
+        leaks = await rest(lambda: judge.leaks() + judge.closed())
         for task in watching:
             task.cancel()
         await asyncio.gather(*watching, return_exceptions=True)
-    who = "operator" if operator else "kube-scheduler alone"
+    who = f"operator, {operator.mode}" if operator else "kube-scheduler alone"
     waits = sorted((seconds, pod) for pod, seconds in judge.waits.items())
     slowest = waits[len(waits) * 99 // 100 :]
     p50, p99 = waits[len(waits) // 2][0], slowest[0][0]
-    print(f"{who}, seed {seed}: {judge.pods} pods in {took:.0f} s")
+    print(f"{who}, seed {seed}: {judge.pods} pods in {took:.0f} s, {len(evictions.victims)} evicted")
     print(f"from creation to binding: p50 {p50:.2f} s, p99 {p99:.2f} s; the slowest:")
     for seconds, pod in slowest[-10:]:
         created, seen = judge.created[pod], allocations.last_seen(pod)
@@ -182,7 +199,8 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     print(
         f"refused nodes: {len(refused)} {refused[:10]}, and {len(cleared) - len(refused)} that the plan loses"
     )
-    assert (judge.double, left_behind, leaks) == ([], [], [])
+    assert (judge.double, evictions.mistakes(), left_behind, leaks) == ([], [], [], [])
+    assert bool(evictions.victims) == evicts
     return Outcome(p50, p99, refused)
 
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 import pytest
 from harness.operator import FINALIZER
 from harness.week.allocations import Allocations
+from harness.week.evictions import PLAN, Evictions
 from harness.week.judge import Judge
-from harness.week.manifests import APP, DRIVER, FITTING, SLOTS
-from harness.week.plan import COMPONENTS, End, Restart, Size, Start, Update, draw
+from harness.week.manifests import APP, DRIVER, FITTING
+from harness.week.plan import COMPONENTS, PRIORITIES, SLOTS, End, Restart, Size, Start, Update, draw
 
 SIZE = Size(nodes=100, seconds=600, pods=10_000)
 
@@ -33,6 +35,7 @@ def test_a_plan_has_everything_in_it(seed: int) -> None:
     assert sum(app.pods for app in apps) >= SIZE.pods
     assert {action.component for _, action in plan if isinstance(action, Restart)} == set(COMPONENTS)
     assert {app.hopeless for app in apps} == {"", "too much", "nowhere"}
+    assert {app.priority for app in apps} == {0, *PRIORITIES}
 
 
 def claim(name: str, device: str = "eth1", subnet: str = "a", slots: int | None = 1, **metadata: Any) -> Any:
@@ -150,3 +153,49 @@ def test_a_node_is_refused_if_its_allocation_ends_while_the_pod_waits(story, ref
             }
             allocations.see_claim({"metadata": meta, "status": {} if step == "clear" else status}, True, 0)
     assert allocations.refused() == [("n/p", node) for node in refused]
+
+
+def with_condition(name, priority, **condition):
+    raw = pod(name)
+    raw["spec"]["priority"], raw["status"]["conditions"] = priority, [{"status": "True", **condition}]
+    return raw
+
+
+def waiter(since, *victims):
+    message = json.dumps({"victims": victims})
+    return with_condition("waiter", 5, type=PLAN, lastTransitionTime=since, message=message)
+
+
+def victim(name, priority=0, reason="EvictionByEvictionAPI"):
+    return with_condition(name, priority, type="DisruptionTarget", reason=reason)
+
+
+@pytest.mark.parametrize(
+    ("story", "mistake"),
+    [
+        ([waiter("1", "a", "b"), victim("a"), waiter("1", "a", "b"), victim("b", 4)], ""),
+        ([victim("a"), waiter("1", "a")], ""),
+        ([waiter("1", "a"), waiter("2", "a", "b"), victim("a"), victim("b")], ""),
+        ([victim("a", reason="DeletionByTaintManager")], ""),
+        ([waiter("1", "b"), victim("a")], "t/a was evicted without a plan"),
+        ([waiter("1", "a"), victim("a", 5)], "t/a was evicted for t/waiter, which has no higher priority"),
+        ([waiter("1", "a"), victim("a"), waiter("2", "a", "b"), victim("b")], "t/waiter evicted 2 times"),
+    ],
+)
+def test_wrong_evictions_are_found(story, mistake):
+    evictions = Evictions()
+    for raw in story:
+        evictions.see_pod(raw, True)
+
+    assert evictions.mistakes() == ([mistake] if mistake else [])
+
+
+def test_remaining_plans_and_closed_devices_are_reported():
+    evictions, judge = Evictions(), Judge(keyed=True)
+    evictions.see_pod(waiter("1"), True)
+    rows = [{"name": "eth1", "closed": True}, {"name": "eth2"}]
+    judge.see_view({"metadata": {"uid": "v"}, "spec": {"pool": "n"}, "status": {"devices": rows}}, True)
+
+    assert evictions.plans_left() + judge.closed() == ["t/waiter has a plan", "device n/eth1 is closed"]
+    evictions.see_pod(pod("waiter", node="n"), True)
+    assert evictions.plans_left() == []

@@ -7,14 +7,15 @@ time.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 from harness.history import Device, Keys, subnet_of
 from harness.operator import FINALIZER, RECORD
 from harness.week.feed import Change
-from harness.week.manifests import APP, FITTING, SLOTS
+from harness.week.manifests import APP, CLASS, FITTING, SCARCE
+from harness.week.plan import SLOTS
 
 Json = dict[str, Any]
 
@@ -46,7 +47,7 @@ class Judge:
     double: list[str] = field(default_factory=list)
     """Every time that a device was given out twice."""
     waits: dict[str, float] = field(default_factory=dict)
-    """Seconds from creation to binding of each pod that fits, by its name."""
+    """Seconds from creation to binding of each pod that fits and needs no scarce device, by its name."""
     created: dict[str, float] = field(default_factory=dict)
     """When each of them was created."""
     pods: int = 0
@@ -70,7 +71,7 @@ class Judge:
             known = self._pods[uid] = _Pod(name, labels.get(APP, ""), labels.get(FITTING, ""), now)
         if known.waiting and pod["spec"].get("nodeName"):
             known.waiting = False
-            if known.fitting == "all":
+            if known.fitting == "all" and labels.get(CLASS) != SCARCE:
                 self.waits[known.name] = now - known.created
                 self.created[known.name] = known.created
         known.started = pod["status"].get("phase") != "Pending" or "deletionTimestamp" in metadata
@@ -125,6 +126,15 @@ class Judge:
                 found.append(f"{pod.name} fits and is not bound")
         return sorted(found)
 
+    def closed(self) -> list[str]:
+        """The devices that are closed for a waiting pod."""
+        return sorted(f"device {name} is closed" for name, row in self._devices() if row.get("closed"))
+
+    def _devices(self) -> Iterator[tuple[str, Json]]:
+        for view in self._views.values():
+            for row in (view.get("status") or {}).get("devices") or ():
+                yield f"{view['spec']['pool']}/{row['name']}", row
+
     def leaks(self) -> list[str]:
         """The claims and locks that remain without pods."""
         found = [f"pod {pod.name} is there" for pod in self._pods.values()]
@@ -139,10 +149,9 @@ class Judge:
             }
             if names := [name for name, there in left.items() if there]:
                 found.append(f"claim {metadata['namespace']}/{metadata['name']} has {', '.join(names)}")
-        for view in self._views.values():
-            for device in (view.get("status") or {}).get("devices") or ():
-                if device.get("lock") or device.get("holderCount"):
-                    found.append(f"device {view['spec']['pool']}/{device['name']} is locked")
+        for name, row in self._devices():
+            if row.get("lock") or row.get("holderCount"):
+                found.append(f"device {name} is locked")
         return sorted(found)
 
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from harness.operator import FENCE, SUBNET
-from harness.week.plan import App
+from harness.week.plan import PRIORITIES, SCARCE_DEVICES, SLOTS, App
 
 Json = dict[str, Any]
 
 DRIVER = "nic-week.sharingaffinity.dev"
-SHARED, DEDICATED = "shared.week", "dedicated.week"
-SLOTS = 8
-"""Capacity of each shared device."""
+SHARED, DEDICATED, SCARCE = "shared.week", "dedicated.week", "scarce.week"
+CLASS = "week/class"
+"""A label of pods: the class of their device."""
 APP, FITTING, SECONDS = "week/app", "week/fitting", "week/seconds"
 """Labels of pods: `App.name`, `App.fitting`; an annotation: `App.seconds`."""
 UNREACHABLE = [{"key": "node.kubernetes.io/unreachable", "effect": e} for e in ("NoSchedule", "NoExecute")]
@@ -24,6 +24,7 @@ NODES = "/api/v1/nodes"
 SLICES = "/apis/resource.k8s.io/v1/resourceslices"
 METADATA = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinityslices"
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"
+PRIORITY_CLASSES = "/apis/scheduling.k8s.io/v1/priorityclasses"
 
 
 def node_name(node: int) -> str:
@@ -39,14 +40,22 @@ def device_classes() -> list[Json]:
                     {
                         "cel": {
                             "expression": f'device.driver == "{DRIVER}" && '
-                            f'device.attributes["{DRIVER}"].dedicated == {dedicated}'
+                            f'device.attributes["{DRIVER}"].kind == "{name}"'
                         }
                     }
                 ]
             },
         }
-        for name, dedicated in ((SHARED, "false"), (DEDICATED, "true"))
+        for name in (SHARED, DEDICATED, SCARCE)
     ]
+
+
+def priority_classes() -> list[Json]:
+    return [{"metadata": {"name": _priority_class(value)}, "value": value} for value in PRIORITIES]
+
+
+def _priority_class(value: int) -> str:
+    return f"priority{value}"
 
 
 def node(name: str) -> Json:
@@ -62,7 +71,8 @@ def node(name: str) -> Json:
 
 
 def pool(name: str, generation: int, fenced: bool) -> list[tuple[str, Json]]:
-    """Path and object of each slice of a node's pool: two shared devices and a dedicated one.
+    """Path and object of each slice of a node's pool: two shared devices and a dedicated one. The first
+    nodes also have a scarce one.
 
     ``fenced``: the operator allocates them; otherwise kube-scheduler does.
     """
@@ -80,15 +90,15 @@ def pool(name: str, generation: int, fenced: bool) -> list[tuple[str, Json]]:
         }
         made.append((METADATA, metadata))
     capacity = {"slots": {"value": str(SLOTS), "requestPolicy": {"default": "1", "validRange": {"min": "1"}}}}
-    devices: list[Json] = [
-        {"name": "eth1", "allowMultipleAllocations": True, "capacity": capacity},
-        {"name": "eth2", "allowMultipleAllocations": True, "capacity": capacity},
-        {"name": "eth3"},
-    ]
-    for device in devices:
-        device["attributes"] = {"dedicated": {"bool": "capacity" not in device}}
+    kinds = (SHARED, SHARED, DEDICATED, *([SCARCE] if name < node_name(SCARCE_DEVICES) else []))
+    devices: list[Json] = []
+    for number, kind in enumerate(kinds, 1):
+        device: Json = {"name": f"eth{number}", "attributes": {"kind": {"string": kind}}}
+        if kind != DEDICATED:
+            device |= {"allowMultipleAllocations": True, "capacity": capacity}
         if fenced:
             device["taints"] = [{**FENCE, "timeAdded": FENCED_SINCE}]
+        devices.append(device)
     spec = {**where, "pool": {**identity, "resourceSliceCount": 1}, "devices": devices}
     made.append((SLICES, {"metadata": slice_name, "spec": spec}))
     return made
@@ -130,8 +140,12 @@ def _deployment(app: App, template: Json) -> Json:
     }
 
 
+def _device_class(app: App) -> str:
+    return SCARCE if app.scarce else DEDICATED if app.dedicated else SHARED
+
+
 def _claim(app: App) -> Json:
-    exactly: Json = {"deviceClassName": DEDICATED if app.dedicated else SHARED}
+    exactly: Json = {"deviceClassName": _device_class(app)}
     if app.hopeless == "too much":
         exactly["capacity"] = {"requests": {"slots": str(100 * SLOTS)}}
     parameters = {"apiVersion": "nic.sharingaffinity.dev/v1", "kind": "NICConfig", "subnet": app.subnet}
@@ -156,6 +170,8 @@ def pod_template(app: App, version: int) -> Json:
         "resourceClaims": [{"name": "nic", source: app.name}],
         "tolerations": [{**UNREACHABLE[1], "operator": "Exists", "tolerationSeconds": 2}],
     }
+    if app.priority:
+        spec["priorityClassName"] = _priority_class(app.priority)
     if app.spread:
         term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {APP: app.name}}}
         spec["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -163,7 +179,7 @@ def pod_template(app: App, version: int) -> Json:
         spec["nodeSelector"] = {"kubernetes.io/hostname": "nowhere"}
     return {
         "metadata": {
-            "labels": {APP: app.name, FITTING: app.fitting},
+            "labels": {APP: app.name, FITTING: app.fitting, CLASS: _device_class(app)},
             "annotations": {SECONDS: str(app.seconds), "week/version": str(version)},
         },
         "spec": spec,

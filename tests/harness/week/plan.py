@@ -1,12 +1,13 @@
 """What happens in the week, and when: plain data drawn from a seed. Nothing here touches a cluster.
 
 The apps need at most about half of the devices at any time, so that every pod fits that is not made hopeless.
+Only three scarce devices are contested: a service fills them, and jobs with other subnets need them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, Literal
 
@@ -15,6 +16,10 @@ NOISY = "noisy"
 """The tenant that starts hundreds of pods that can never run."""
 COMPONENTS = ("operator", "scheduler", "controller-manager", "apiserver")
 SUBNETS = tuple(f"subnet-{number}" for number in range(12))
+LOW, MIDDLE, HIGH = PRIORITIES = (-10, 10, 1000)
+"""The values of the PriorityClasses."""
+SCARCE_DEVICES, SLOTS = 3, 8
+"""The number of scarce devices, and the capacity of each shared device."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +42,9 @@ class App:
     """An update ends all old pods before it starts new ones."""
     hopeless: Literal["", "too much", "nowhere"] = ""
     """Asks for more than any device has, or for a node that does not exist."""
+    priority: int = 0
+    scarce: bool = False
+    """Needs one of the scarce devices."""
 
     @property
     def fitting(self) -> Literal["all", "one", "none"]:
@@ -102,6 +110,15 @@ class Size:
     pods: int
 
 
+FILLER = App("filler", TENANTS[0], (SCARCE_DEVICES - 1) * SLOTS + 2, SUBNETS[0], priority=LOW, scarce=True)
+"""A service on all scarce devices. It has to end before all other pods can be expected to run."""
+
+
+def urgent(name: str) -> App:
+    """A job that gets a scarce device only if `FILLER` is evicted, or ends."""
+    return App(name, TENANTS[1], pods=1, subnet=name, seconds=1, priority=HIGH, scarce=True)
+
+
 def draw(seed: int, size: Size) -> list[tuple[float, Action]]:
     """The plan of a seed: seconds since the beginning and what happens then, in order."""
     chance = Random(seed)
@@ -110,10 +127,16 @@ def draw(seed: int, size: Size) -> list[tuple[float, Action]]:
         *_hopeless(chance, size),
         *_nodes(chance, size),
         *_restarts(chance, size),
+        *_contest(Random(seed), size),
     ]
     running = sum(action.app.pods for _, action in drawn if isinstance(action, Start | Update))
     drawn += _jobs(chance, size.pods - running)
     return sorted(((share * size.seconds, action) for share, action in drawn), key=lambda moment: moment[0])
+
+
+def _priority(number: int) -> int:
+    """Every second app has a PriorityClass."""
+    return 0 if number % 2 else PRIORITIES[number % len(PRIORITIES)]
 
 
 # Each of these yields (share of the week, action).
@@ -138,6 +161,7 @@ def _services(chance: Random, size: Size) -> Iterator[tuple[float, Action]]:
             tenant=chance.choice(TENANTS),
             pods=1 if alone else chance.randint(2, 5),
             subnet=chance.choice(SUBNETS),
+            priority=_priority(number),
             **kind,
         )
         end = chance.uniform(0.5, 0.95)
@@ -162,8 +186,18 @@ def _jobs(chance: Random, pods: int) -> Iterator[tuple[float, Action]]:
             subnet=chance.choice(SUBNETS),
             seconds=chance.uniform(0.5, 8),
             dedicated=wanted <= 5 and chance.random() < 0.2,
+            priority=_priority(number),
         )
         yield chance.uniform(0.02, 0.98), Start(app)
+
+
+def _contest(chance: Random, size: Size) -> Iterator[tuple[float, Action]]:
+    """Urgent jobs need the scarce devices. One of these has a holder that no job outranks."""
+    yield 0, Start(replace(FILLER, name="important", pods=1, priority=HIGH))
+    yield 0, Start(FILLER)
+    for number in range(4 + int(size.seconds) // 30):
+        job = replace(urgent(f"urgent-{number}"), pods=chance.randint(1, 2), seconds=chance.uniform(0.5, 3))
+        yield chance.uniform(0.15, 0.9), Start(replace(job, priority=chance.choice((MIDDLE, HIGH))))
 
 
 def _hopeless(chance: Random, size: Size) -> Iterator[tuple[float, Action]]:

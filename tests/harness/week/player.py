@@ -46,6 +46,8 @@ class Player:
             await self._create("/api/v1/namespaces", {"metadata": {"name": tenant}})
         for device_class in manifests.device_classes():
             await self._create(manifests.CLASSES, device_class)
+        for priority_class in manifests.priority_classes():
+            await self._create(manifests.PRIORITY_CLASSES, priority_class)
         for number in range(nodes):
             name = manifests.node_name(number)
             await self._create(manifests.NODES, manifests.node(name))
