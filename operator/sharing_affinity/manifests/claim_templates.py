@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Claim, Pod, names, parse_claim
+from sharing_affinity.api.claim_templates import claim_labels
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests import naming
 from sharing_affinity.manifests.documents import JSON
@@ -55,7 +56,7 @@ def generate(pod: Pod, entry: str, template: JSON, is_taken: Callable[[str], boo
         "apiVersion": names.RESOURCE_API_VERSION,
         "kind": "ResourceClaim",
         "metadata": {
-            "labels": metadata.get("labels"),
+            "labels": claim_labels(template),
             "name": naming.generated(f"{pod.meta.name}-{entry}"[:57] + "-", seed, is_taken),
             "namespace": pod.meta.namespace,
             "uid": naming.uid(seed),
