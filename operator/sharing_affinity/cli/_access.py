@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 _MEANS: Final = {
     "ResourceClaim": "devices may be locked or used by claims that are not counted here",
-    "Pod": "nodes may be fuller than counted here, and pods there may repel this one",
+    "Pod": "nodes may be fuller than counted here, and pods there may repel this one, or have closed devices",
     "Node": "nodes are those that slices name; their labels, taints and free resources are not considered",
     "DeviceTaintRule": "taints and fences that rules put on devices are not considered",
     "SharingAffinityDriver": "drivers that publish no affinity keys themselves are taken to have none",
@@ -34,7 +34,7 @@ _MEANS: Final = {
     "VolumeAttachment": "nodes may have more volumes than counted here",
     "Namespace": "the namespaceSelector of pod affinity is not considered",
     "Service": "pods of one Service may be spread differently",
-    "PodDisruptionBudget": "another node may be chosen for preemption",
+    "PodDisruptionBudget": "another node may be chosen for preemption, and no victims are chosen",
     "PodGroup": "the rules of pod groups are not considered",
 }
 

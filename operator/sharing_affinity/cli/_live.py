@@ -53,5 +53,6 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
             pods[pod.key] = pod
         elif raw["kind"] == "ResourceClaim":
             claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
+    engine.resume_plans(now)
     snapshot.settle(engine)
     return Simulation(engine, {}, pods, claims, now=now)

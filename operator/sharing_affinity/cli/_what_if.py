@@ -63,7 +63,7 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         if objects is None:
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
-    simulation = offline.build(documents, options, namespace, stored)
+    simulation = offline.build(documents, options, namespace, stored, client.server_time)
     warn(simulation.warnings)
     _access.warn(_access.as_json(replace(sight, unseen=tuple(k for k in unseen if k.kind not in _MEANS))))
     warn(dict.fromkeys(f"cannot list {k.resource}: {_MEANS[k.kind]}" for k in unseen if k.kind in _MEANS))
@@ -106,5 +106,7 @@ def of_pending_pods(simulation: Simulation, content: JSON) -> JSON:
         r for claim in claims if claim["allocation"] for r in claim["allocation"]["devices"]["results"]
     ]
     used = {(result["driver"], result["pool"], result["device"]) for result in results}
+    planned = (device for pod in content["pods"] if "plan" in pod for device in pod["plan"]["devices"])
+    used |= {(device["driver"], device["pool"], device["device"]) for device in planned}
     devices = [row for row in content["devices"] if (row["driver"], row["pool"], row["device"]) in used]
     return {**content, "claims": claims, "devices": devices}

@@ -23,12 +23,15 @@ _WORKLOADS = {
     "deploy", "deployment", "rs", "replicaset", "sts", "statefulset", "ds", "daemonset", "job", "cronjob",
 }  # fmt: skip
 """Kinds that people may name instead of their pods."""
+_SUGGESTIONS = 10
+"""A table of pods has suggestions only for this many, by priority. Each costs a search for victims."""
 _EPILOG = """\
 examples:
   sharing-affinity explain pod web-0            also: pod/web-0, po web-0
   sharing-affinity explain pods -A              all pending pods with claims
   sharing-affinity explain pod web-0 -o wide    each node and device, or scores
   sharing-affinity explain pod web-0 -f objects.yaml
+  sharing-affinity explain pod web-0 --lock-preemption=evict      what if?
 
 Exit code: 0 if each pod is or can be placed, 1 if not.
 """
@@ -93,7 +96,8 @@ def run(args: argparse.Namespace) -> int:
     """0: placed or placeable; 1: not; 2: no such pod, or bad files; 3: no access to the cluster."""
     from sharing_affinity.cli import _access, simulate
     from sharing_affinity.cli._printing import formats
-    from sharing_affinity.cli._printing.explanations import event_reason, show, show_ranking
+    from sharing_affinity.cli._printing.explanations import event_reason, show, show_preemption, show_ranking
+    from sharing_affinity.inspection import foresight
     from sharing_affinity.inspection.explanation import OUTAGE, explanation, finding_fields
 
     namespace, _, name = _target(args.target).rpartition("/")
@@ -106,17 +110,22 @@ def run(args: argparse.Namespace) -> int:
         from sharing_affinity.cli import _live
 
         namespace, simulation, unseen = _access.ask(args, lambda client: _live.load(client, namespace, args))
+    if args.lock_preemption:
+        foresight.plan_all(simulation)  # otherwise only the stored plans are true
     if name:
         content = explanation(simulation, (namespace, name))
         content["unseen"] = unseen
         pods = [content]
     else:
-        pods = [
-            explanation(simulation, key)
+        keys = [
+            key
             for key, pod in sorted(simulation.every_pod.items())
             if pod.claims and not pod.node_name and not pod.finished
             and (args.all_namespaces or key[0] == namespace)
         ]  # fmt: skip
+        first = sorted(keys, key=lambda key: -simulation.every_pod[key].priority)[:_SUGGESTIONS]
+        is_table = args.output not in ("json", "yaml")
+        pods = [explanation(simulation, key, brief=is_table and key not in first) for key in keys]
         content = {"pods": pods, "unseen": unseen}
     if args.output in ("json", "yaml"):
         sys.stdout.write(formats.as_text(content, args.output))
@@ -128,6 +137,7 @@ def run(args: argparse.Namespace) -> int:
             for p in pods
         ]
         formats.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
+        show_preemption(pods)
         for pod in pods:
             show_ranking(pod)
     else:

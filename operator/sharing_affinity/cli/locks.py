@@ -33,8 +33,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser = subparsers.add_parser(
         "locks",
         help="show which devices are locked, and by whom",
-        description="Show each device of each affinity pool: its lock, free capacity and claims. The locks "
-        "are derived from the claims; no operator has to run.",
+        description="Show each device of each affinity pool: its lock, free capacity, claims, and the pod "
+        "that it is closed for. The locks are derived from the claims; no operator has to run.",
         epilog=_EPILOG,
     )
     add = parser.add_argument
@@ -60,8 +60,11 @@ def run(args: argparse.Namespace) -> int:
     if args.filename:
         from sharing_affinity.cli import simulate
         from sharing_affinity.engine import Options
+        from sharing_affinity.engine.types import LockPreemption
 
-        simulation = simulate.load_files(args, Options(rule_fences=args.rule_fences))
+        # The engine only reads the plans that pods have stored.
+        options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
+        simulation = simulate.load_files(args, options)
         simulation.engine.settle()
         show(simulation.engine.lock_table(), [], args)
         return GOOD
@@ -73,9 +76,10 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
+    import asyncio
     from dataclasses import replace
 
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli import _access, _closed
     from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.inspection import leadership
     from sharing_affinity.runtime.kube import kinds, snapshot
@@ -91,15 +95,26 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     for raw in sight.objects:
         engine.observe(Applied(raw), time.time())
     snapshot.settle(engine)
-    last = engine.lock_table()
-    show(last, unseen, args)
-    _access.warn(unseen)
-    if args.watch:
+    closed = _closed.ClosedDevices(client, namespace)
+    await closed.read(options.lock_preemption)
+    locks, shown = engine.lock_table(), None
+
+    def show_changes() -> None:
+        nonlocal shown
+        if (table := closed.mark(locks)) != shown:
+            shown = table
+            show(table, unseen + closed.unseen, args)
+
+    async def follow_locks() -> None:
+        nonlocal locks
         async for _ in snapshot.follow(client, engine, sight.kinds, time.time()):
-            table = engine.lock_table()
-            if table != last:
-                last = table
-                show(table, unseen, args)
+            locks = engine.lock_table()
+            show_changes()
+
+    show_changes()
+    _access.warn(unseen + closed.unseen)
+    if args.watch:
+        await asyncio.gather(follow_locks(), closed.follow(show_changes))
 
 
 def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argparse.Namespace) -> None:
@@ -137,6 +152,8 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
             if device.reason and (locks.status or unlocked):
                 holders = f" ({odd_holders.describe(device)})" if unlocked else ""
                 print(formats.wrap(f"device {name}/{device.device}: {device.reason}{holders}", "  ", ""))
+            if device.closed_for:
+                print(f"device {name}/{device.device}: closed for pod {'/'.join(device.closed_for)}")
         if not locks.status:
             print(formats.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
     sys.stdout.flush()
@@ -148,6 +165,8 @@ def _wanted(locks: Any, pool: str | None) -> bool:
 
 def as_json(locks: Any) -> dict[str, Any]:
     """A pool of the lock table as JSON."""
+    from sharing_affinity.inspection.preemption import pod_fields
+
     return {
         "driver": locks.driver,
         "pool": locks.pool,
@@ -163,6 +182,7 @@ def as_json(locks: Any) -> dict[str, Any]:
                 "state": device.state.value,
                 "lock": dict(device.keys) if device.state.value == "Locked" else None,
                 "reason": device.reason,
+                **({"closedFor": pod_fields(device.closed_for)} if device.closed_for else {}),
                 "capacity": {
                     name: {"consumed": used, "total": total} for name, used, total in device.capacity
                 },
@@ -186,6 +206,7 @@ def as_json(locks: Any) -> dict[str, Any]:
 
 def _rows(pool: Mapping[str, Any], wide: bool) -> Iterable[tuple[str, ...]]:
     from sharing_affinity.api import keys, quantity
+    from sharing_affinity.cli._printing import plans
 
     for device in pool["devices"]:
         free = []
@@ -199,7 +220,7 @@ def _rows(pool: Mapping[str, Any], wide: bool) -> Iterable[tuple[str, ...]]:
         yield (
             pool["pool"],
             device["device"],
-            device["state"],
+            plans.state(device),
             lock,
             ", ".join(free),
             str(len(claims)),

@@ -14,6 +14,7 @@ examples:
   sharing-affinity simulate -f examples/nic-subnet.yaml
   sharing-affinity simulate -R -f manifests/
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
+  sharing-affinity simulate --cluster -f new.yaml --lock-preemption=evict
 
 Exit code: 0 whether or not all pods were placed, 2 for bad input, 3 without
 access to the cluster.
@@ -57,13 +58,14 @@ def arrange(argv: Sequence[str]) -> list[str]:
 
 def add_engine(parser: argparse.ArgumentParser) -> None:
     """Add the flags of the operator that affect decisions."""
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli import _arguments, _preemption
 
     _arguments.add_gates(parser)
     _arguments.add_scoring(parser)
     _arguments.add_schedulers(parser)
     _arguments.add_extractor_errors(parser)
     _arguments.add_rule_fences(parser)
+    _preemption.add_mode(parser)
     _arguments.add_kubernetes_version(parser)
 
 
@@ -72,6 +74,7 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
     from dataclasses import replace
 
     from sharing_affinity.api.gates import parse_gates
+    from sharing_affinity.cli import _preemption
     from sharing_affinity.cli._arguments import scoring_options
     from sharing_affinity.engine import Options
     from sharing_affinity.manifests.documents import InputError
@@ -88,7 +91,7 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
         given["rule_fences"] = True
     if version := vars(args).get("kubernetes_version"):
         given["kubernetes_version"] = version
-    given |= scoring_options(args)
+    given |= scoring_options(args) | _preemption.options(args)
     given["ranked"] = vars(args).get("output") == "wide"
     return replace(learnt or Options(fence_settle=0.0), **given)
 
@@ -106,9 +109,9 @@ def load_files(args: argparse.Namespace, options: Any) -> Any:
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._printing import formats, rankings
+    from sharing_affinity.cli._printing import formats, plans, rankings
     from sharing_affinity.engine import Placed
-    from sharing_affinity.inspection import controller_manager, offline
+    from sharing_affinity.inspection import controller_manager, foresight, offline
     from sharing_affinity.manifests.documents import warn
 
     if args.cluster:
@@ -119,6 +122,7 @@ def run(args: argparse.Namespace) -> int:
         if args.context or args.kubeconfig:
             warn(["no cluster is read without --cluster"])
         simulation = load_files(args, options_of(args))
+    foresight.check_stored(simulation)
     offline.run(simulation)
     warn(controller_manager.stalled(simulation))
     content = simulation.as_json()
@@ -135,6 +139,7 @@ def run(args: argparse.Namespace) -> int:
             for p in content["pods"]
         ),
     )
+    plans.show(content["pods"])
     formats.table(
         "Claims",
         ("CLAIM", "DEVICES"),
@@ -143,7 +148,7 @@ def run(args: argparse.Namespace) -> int:
     formats.table(
         "Devices",
         ("DRIVER", "POOL", "DEVICE", "STATE", "LOCK"),
-        ((d["driver"], d["pool"], d["device"], d["state"], _lock(d["lock"])) for d in content["devices"]),
+        ((d["driver"], d["pool"], d["device"], plans.state(d), _lock(d["lock"])) for d in content["devices"]),
     )
     for key, decision in simulation.decisions.items():
         if isinstance(decision, Placed) and args.output == "wide":

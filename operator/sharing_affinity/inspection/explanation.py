@@ -7,8 +7,9 @@ from typing import Any
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.command_errors import CommandError, suggestion
-from sharing_affinity.engine import Placed, Unplaced
-from sharing_affinity.inspection import missing_keys, odd_holders, offline
+from sharing_affinity.engine import Decision, Engine, Placed, PodKey, Unplaced
+from sharing_affinity.inspection import missing_keys, odd_holders, offline, preemption
+from sharing_affinity.inspection.loading import extract_all
 from sharing_affinity.inspection.offline import Simulation
 
 OUTAGE = "OperatorUnavailable"
@@ -17,11 +18,12 @@ _REPAIRED = 60.0
 """Seconds after which the operator surely looks at bound pods without an allocation."""
 
 
-def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
+def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = False) -> dict[str, Any]:
     """The decision on one pod from the given state alone, as data. Raises `CommandError` if there is no such
     pod.
 
     `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
+    ``brief`` is far quicker: only some nodes have details, and there is no suggestion.
     """
     pod = simulation.every_pod.get(key)
     if pod is None:
@@ -71,8 +73,8 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
             for result in write.allocation["devices"]["results"]
         ]
         return content
-    if isinstance(decision, Unplaced):
-        decision = simulation.engine.explain(key, offline.EPOCH + after)
+    if isinstance(decision, Unplaced) and not brief:
+        decision = _explained(simulation.engine, key, offline.EPOCH + after)
     assert not isinstance(decision, Placed)
     content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
     if decision.finding is not None:
@@ -99,7 +101,21 @@ def explanation(simulation: Simulation, key: tuple[str, str]) -> dict[str, Any]:
             }
             for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
+        if decision.outlook is not None:
+            (plan,) = (plan for plan in simulation.engine.plans() if plan.pod == key)
+            content.update(plan=preemption.plan_fields(plan), outlook=finding_fields(decision.outlook))
+        if decision.advice is not None:
+            content["suggestion"] = finding_fields(decision.advice)
     return content
+
+
+def _explained(engine: Engine, key: PodKey, now: float) -> Decision:
+    """The advice looks at more devices than the decision, so it may need more evaluations."""
+    decision = engine.explain(key, now)
+    while engine.extract(0):
+        extract_all(engine)
+        decision = engine.explain(key, now)
+    return decision
 
 
 def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:

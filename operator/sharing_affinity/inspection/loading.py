@@ -24,9 +24,10 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.inspection import controller_manager
+from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.inspection import controller_manager, preemption
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
-from sharing_affinity.manifests import claim_templates, kinds, volumes, workloads
+from sharing_affinity.manifests import budgets, claim_templates, kinds, volumes, workloads
 from sharing_affinity.manifests.claim_templates import TEMPLATE
 from sharing_affinity.manifests.documents import Document, InputError, read, warn
 from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
@@ -56,11 +57,18 @@ def load(
 
 
 def build(
-    documents: Iterable[Document], options: Options, namespace: str = "", stored: Iterable[JSON] | None = None
+    documents: Iterable[Document],
+    options: Options,
+    namespace: str = "",
+    stored: Iterable[JSON] | None = None,
+    now: float = 0.0,
 ) -> Simulation:
-    """Create an engine with the objects of an `Inventory`, and the pods and claims that controllers add."""
+    """Create an engine with the objects of an `Inventory`, and the pods and claims that controllers add.
+
+    ``now`` is the time in the cluster of ``stored``. By default, its youngest pod was just created.
+    """
     loader = _Loader(Inventory(documents, namespace or "default", stored), options)
-    return loader.load()
+    return loader.load(now)
 
 
 def extract_all(engine: Engine) -> None:
@@ -76,7 +84,7 @@ class _Loader:
         self._claims: list[Claim] = []
         self._pods: list[Pod] = []
 
-    def load(self) -> Simulation:
+    def load(self, now: float) -> Simulation:
         inventory, simulation = self._inventory, self._simulation
         for document in inventory.objects.values():
             try:
@@ -86,6 +94,7 @@ class _Loader:
                 found.append(document.describe(error.path, error.problem))
                 if document.raw["kind"] == "ResourceClaim":  # in a cluster, it still holds its devices
                     self._engine.observe(Applied(document.raw), EPOCH)
+        self._prepare_preemption(now)
         plans = workloads.plans(inventory, self._defaults)
         if inventory.problems:
             raise InputError(dict.fromkeys(inventory.problems))
@@ -99,6 +108,7 @@ class _Loader:
         owned = {(claim.owner_pod, claim.pod_claim_name): claim.meta.name for claim in reversed(self._claims)}
         for pod in [controller_manager.admit(simulation, pod, owned) for pod in self._pods]:
             self._engine.take("Pod", pod, EPOCH)
+        self._engine.resume_plans(EPOCH)
         for pod in (pod for plan in plans for pod in plan.surplus):
             controller_manager.delete(simulation, pod)
         controller_manager.roll(simulation)
@@ -106,6 +116,15 @@ class _Loader:
         extract_all(self._engine)
         simulation.warnings += inventory.notes.lines()
         return simulation
+
+    def _prepare_preemption(self, now: float) -> None:
+        mode = self._engine.options.lock_preemption
+        if mode is not LockPreemption.OFF:
+            now = now or self._inventory.later()
+            self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
+        if mode is LockPreemption.EVICT:
+            for raw in budgets.with_status(self._inventory, self._pods):
+                self._engine.observe(Applied(raw), EPOCH)
 
     def _take(self, document: Document) -> None:
         """Check an object, and hand it to the engine or keep it for later. Raises `BadObject`."""

@@ -9,6 +9,7 @@ from typing import Any
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey
+from sharing_affinity.inspection import preemption
 from sharing_affinity.manifests.inventory import EPOCH
 from sharing_affinity.manifests.workloads import Plan
 
@@ -46,8 +47,16 @@ class Simulation:
 
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""
+        pods = {key: self._pod(key) for key in sorted(self.pods)}
+        devices = {(row["driver"], row["pool"], row["device"]): row for row in device_rows(self.engine)}
+        for plan in self.engine.plans():
+            # A plan ends when its pod is bound, and a simulation binds no pod.
+            if plan.pod in pods and pods[plan.pod]["node"] is None:
+                pods[plan.pod]["plan"] = preemption.plan_fields(plan)
+                for device in devices.keys() & plan.devices:
+                    devices[device]["closedFor"] = preemption.pod_fields(plan.pod)
         return {
-            "pods": [self._pod(key) for key in sorted(self.pods)],
+            "pods": list(pods.values()),
             "claims": [
                 {
                     "namespace": key[0],
@@ -56,7 +65,7 @@ class Simulation:
                 }
                 for key in sorted(self.claims)
             ],
-            "devices": device_rows(self.engine),
+            "devices": list(devices.values()),
         }
 
     def _pod(self, key: PodKey) -> JSON:

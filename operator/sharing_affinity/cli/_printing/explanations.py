@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from sharing_affinity.api.keys import some
-from sharing_affinity.cli._printing import claim_keys, formats, rankings
+from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE
 
 
@@ -49,10 +49,28 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
     reasons = [finding, *reasons] if finding else reasons
     advice = dict.fromkeys((entry["actor"], entry["advice"]) for entry in reasons if entry["advice"])
+    plans.show([content])
+    if "outlook" in content:
+        # The pod waits for its own devices, and no longer for any device.
+        advice = {_with_reason(content["outlook"]): None} | {a: None for a in advice if a[0] != "nobody"}
+    if "suggestion" in content:
+        advice[_with_reason(content["suggestion"])] = None
     if advice:
         print("What to do:")
     for actor, text in advice:
         print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+
+
+def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:
+    """Actor and advice of a finding that no table shows."""
+    return finding["actor"], f"{finding['reason']}: {finding['advice']}"
+
+
+def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:
+    """Print the plans of several pods, and each kind of suggestion once."""
+    plans.show(pods)
+    for pod in {pod["suggestion"]["cause"]: pod for pod in reversed(pods) if "suggestion" in pod}.values():
+        print(formats.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod['suggestion'])[1]}", "  ", ""))
 
 
 def show_ranking(content: Mapping[str, Any]) -> None:

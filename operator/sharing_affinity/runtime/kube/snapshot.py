@@ -88,9 +88,10 @@ async def read(client: Client, kinds: Iterable[Kind]) -> list[dict[str, Any]]:
     return [raw for objects in lists for raw in objects]
 
 
-async def pages(client: Client, kind: Kind) -> AsyncIterator[dict[str, Any]]:
-    """List one kind consistently, page by page. Raises `ApiError`, `NoAnswerError`."""
-    params = {"limit": str(PAGE)}
+async def pages(client: Client, kind: Kind, fields: str = "") -> AsyncIterator[dict[str, Any]]:
+    """List one kind consistently, page by page. ``fields`` is a field selector. Raises `ApiError`,
+    `NoAnswerError`."""
+    params = {"limit": str(PAGE)} | ({"fieldSelector": fields} if fields else {})
     while True:
         page = await client.request("GET", kind.path, params=params)
         yield page
@@ -99,11 +100,11 @@ async def pages(client: Client, kind: Kind) -> AsyncIterator[dict[str, Any]]:
         params["continue"] = more
 
 
-async def _listed(client: Client, kind: Kind) -> list[dict[str, Any]]:
+async def _listed(client: Client, kind: Kind, fields: str = "") -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = []
     typed = {"kind": kind.kind, "apiVersion": kind.group_version}
     try:
-        async for page in pages(client, kind):
+        async for page in pages(client, kind, fields):
             found += [{**item, **typed} for item in page.get("items") or []]
     except ApiError as error:
         if error.status != 404:
@@ -124,7 +125,7 @@ class Sight:
     unseen: tuple[Kind, ...]
 
 
-async def look(client: Client, kinds: Iterable[Kind], namespace: str) -> Sight:
+async def look(client: Client, kinds: Iterable[Kind], namespace: str, fields: str = "") -> Sight:
     """As `read`, but without the kinds that the caller may not list. For namespaced kinds, ``namespace``
     alone is tried as well. Advisory kinds are listed only if a pod depends on them. Raises `ApiError` for
     other errors."""
@@ -133,7 +134,7 @@ async def look(client: Client, kinds: Iterable[Kind], namespace: str) -> Sight:
         tries = [kind, replace(kind, within=namespace)] if kind.namespaced else [kind]
         for attempt in tries:
             try:
-                return attempt, await _listed(client, attempt)
+                return attempt, await _listed(client, attempt, fields)
             except ApiError as error:
                 if error.status != 403:
                     raise

@@ -1,0 +1,33 @@
+"""Prints what the preemption of locks does for waiting pods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from sharing_affinity.cli._printing import formats
+
+
+def pod_name(pod: Mapping[str, Any]) -> str:
+    return f"{pod['namespace']}/{pod['name']}"
+
+
+def state(device: Mapping[str, Any]) -> str:
+    """The state of a device in a table, as kubectl shows that of a cordoned node."""
+    return f"{device['state']},Closed" if "closedFor" in device else str(device["state"])
+
+
+def show(pods: Iterable[Mapping[str, Any]]) -> None:
+    """Print a row for each pod that has a plan, and nothing if there is none."""
+    rows = [
+        (
+            pod_name(pod),
+            ", ".join(f"{device['pool']}/{device['device']}" for device in plan["devices"]),
+            str(plan["holders"]),
+            ", ".join(map(pod_name, plan["victims"])) or "-",
+        )
+        for pod in pods
+        if (plan := pod.get("plan"))
+    ]
+    if rows:
+        formats.table("Preemption of locks", ("POD", "CLOSED", "HOLDERS", "VICTIMS"), rows)

@@ -1,0 +1,35 @@
+"""Lets a command's engine do what the leader does with plans: check the stored ones, and make new ones."""
+
+from __future__ import annotations
+
+from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.inspection import offline
+from sharing_affinity.inspection.loading import extract_all
+from sharing_affinity.inspection.simulation import Simulation
+
+
+def check_stored(simulation: Simulation) -> None:
+    """Check the stored plans as the leader has. Otherwise equal pods would get a second one."""
+    engine, plans = simulation.engine, simulation.engine.plans()
+    for plan in plans:
+        offline.decide(engine, plan.pod, simulation.now - offline.EPOCH)  # evaluates what the check needs
+    for _ in plans:  # a review checks only some of them
+        engine.review_plans(simulation.now)
+
+
+def plan_all(simulation: Simulation) -> None:
+    """Make the plans for the given state alone: no pending pod gets its devices."""
+    engine, now = simulation.engine, simulation.now
+    if engine.options.lock_preemption is LockPreemption.OFF:
+        return
+    check_stored(simulation)
+    for key in engine.pods():
+        offline.decide(engine, key, now - offline.EPOCH)
+    # Only its turn in the queue offers a refused pod for a plan.
+    engine.work(now, lambda: "")
+    for uid in engine.assumed():
+        engine.forget(uid)
+    engine.plan(now)
+    while engine.extract(0):
+        extract_all(engine)
+        engine.plan(now)

@@ -1,0 +1,47 @@
+"""The preemption of locks for commands: the plans that pods store, and plans as data."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.reasons import PREEMPTION
+from sharing_affinity.engine import Applied, Engine, Options, PodKey
+from sharing_affinity.engine.types import LockPreemption, Preempting
+from sharing_affinity.locks import DeviceId
+
+JSON = dict[str, Any]
+
+
+def waiters(pods: Iterable[JSON]) -> dict[DeviceId, PodKey]:
+    """The pod that each device is closed for, by the conditions of these pods."""
+    engine = Engine(Options(lock_preemption=LockPreemption.CLOSE))
+    for raw in pods:
+        if any(condition["type"] == PREEMPTION for condition in raw["status"].get("conditions") or ()):
+            engine.observe(Applied(raw))
+    engine.resume_plans(0.0)  # decides between plans for the same device
+    return {device: plan.pod for plan in engine.plans() for device in plan.devices}
+
+
+def moved(pod: Pod, real_now: float, now: float) -> Pod:
+    """The pod with a plan that is as old at ``now`` as it really is. Its age decides who is kept out."""
+    if pod.plan is None:
+        return pod
+    age = max(real_now - pod.plan.since, 0.0)
+    return replace(pod, plan=pod.plan._replace(since=max(now - age, 0.0)))
+
+
+def pod_fields(key: PodKey) -> JSON:
+    return {"namespace": key[0], "name": key[1]}
+
+
+def plan_fields(plan: Preempting) -> JSON:
+    return {
+        "node": plan.node,
+        "devices": [{"driver": driver, "pool": pool, "device": name} for driver, pool, name in plan.devices],
+        "holders": plan.holders,
+        "evicts": plan.evicts,
+        "victims": [pod_fields(key) for key in sorted(plan.victims)],
+    }
