@@ -11,7 +11,15 @@ from affinity_driver import cli
 from affinity_driver.cdi import CdiDirectory
 from affinity_driver.disk import Disk
 from affinity_driver.state import checkpoint
-from sharing_affinity.api import Record, RecordedResult, parse_affinity_driver, parse_claim, record, rollout
+from sharing_affinity.api import (
+    Record,
+    RecordedResult,
+    parse_affinity_driver,
+    parse_claim,
+    parse_pod,
+    record,
+    rollout,
+)
 
 STORED = Path(__file__).parent / "stored"
 DRIVER = "nic.sharingaffinity.dev"
@@ -122,3 +130,15 @@ def test_the_api_server_keeps_every_field(control_plane, old):
         assert (stored["spec"], stored["status"]) == (old["spec"], old["status"])
     finally:
         control_plane.request("DELETE", f"{path}/{name}")
+
+
+def test_plans_of_waiting_pods():
+    pods = (
+        {"metadata": {"name": "p"}, "status": {"conditions": [c]}} for c in load("39e537f/conditions.json")
+    )
+    devices, victims = ((DRIVER, "rack/node-a", "eth1"),), ("0b0e5a1c-6f1d-4d5e-9a51-3f2f6f0c7a11",)
+    assert [parse_pod(pod).plan for pod in pods] == [
+        (1798221600.0, "node-a", devices, victims, False),
+        (1798221600.0, "node-a", devices, (), True),
+        (1798221600.0, "", (), (), True),
+    ]
