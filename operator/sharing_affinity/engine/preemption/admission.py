@@ -113,11 +113,11 @@ class Admission:
         self._queued.discard(place[2])
         return changes or Changes()
 
-    def _planner(self, attempt: Attempt, offset: int = 0) -> Planner:
+    def _planner(self, attempt: Attempt, nodes: int) -> Planner:
         def rests(device: DeviceId, evicting: bool) -> bool:
             return attempt.now < self._rests.get((device, evicting), (0.0, 0))[0]
 
-        return Planner(attempt, rests, offset)
+        return Planner(attempt, rests, self._offset, nodes)
 
     def _plan(self, attempt: Attempt) -> Changes:
         state, pod, now = self._state, attempt.pod, attempt.now
@@ -125,7 +125,7 @@ class Admission:
         evicts = state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod)
         if (own is not None and not evicts) or _only_joins(attempt):
             return Changes()
-        planner, like = self._planner(attempt, self._offset), likeness(state, pod.key)
+        planner, like = self._planner(attempt, NODES), likeness(state, pod.key)
         ahead = list(self._serving(attempt, planner, like))
         if (
             (ahead and not evicts)
@@ -210,7 +210,8 @@ class Admission:
 
     def advice(self, attempt: Attempt) -> Finding | None:
         """Say which setting would help a pod, or what keeps it from closing a device."""
-        pod, mode, planner = attempt.pod, self._state.options.lock_preemption, self._planner(attempt)
+        pod, mode = attempt.pod, self._state.options.lock_preemption
+        planner = self._planner(attempt, 1)  # any plan shows that the setting would help
         closing = None if pod.group or pod.node_name or _only_joins(attempt) else planner.to_close()
         if closing is None:
             return None

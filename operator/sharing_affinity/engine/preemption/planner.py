@@ -73,11 +73,13 @@ def without(
 
 class Planner:
     """Plans for the pod of ``attempt``. ``rests`` tells if a device may not be closed, or evicted from.
-    The search begins at node number ``offset``."""
+    The search begins at node number ``offset``, and compares ``nodes`` nodes."""
 
-    def __init__(self, attempt: Attempt, rests: Callable[[DeviceId, bool], bool], offset: int = 0) -> None:
+    def __init__(
+        self, attempt: Attempt, rests: Callable[[DeviceId, bool], bool], offset: int, nodes: int
+    ) -> None:
         self._attempt, self._state, self._pod = attempt, attempt.state, attempt.pod
-        self._rests, self._offset = rests, offset
+        self._rests, self._offset, self._compared = rests, offset, nodes
         self._searches = 0
         attempt.is_closed = self._is_taken
         self.locks = frozenset(self._locks())
@@ -114,7 +116,7 @@ class Planner:
         for node, held in self._nodes():
             best = on_node(node, held, best.cost if best else (float("inf"),)) or best
             compared += best is not None
-            if compared >= NODES or self._searches >= SEARCHES:
+            if compared >= self._compared or self._searches >= SEARCHES:
                 break
         return best
 
