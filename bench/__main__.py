@@ -22,7 +22,7 @@ def main(argv: list[str]) -> int:
             print(f"{name:12} {doc.strip().splitlines()[0]}")
         return 0 if not argv else 2
     # The product is compared with kube-scheduler and upstream's libraries, which must run at full speed.
-    os.environ[recipe.OPTIMISED] = "1"
+    os.environ.setdefault(recipe.OPTIMISED, "1")
     interrupts.end_in_order()
     try:
         return int(importlib.import_module(f"bench.{argv[0]}").main(argv[1:]))

@@ -1,4 +1,4 @@
-"""How long a pod that fits waits for its devices while hundreds of others can never run.
+"""How long a pod that fits waits for its devices while thousands of others wait.
 
 One control plane with 1,000 hand-made nodes and an operator with its shipped settings. Beside 0, 500 and
 5,000 pods that ask for more than any device has, and while two unrelated pods end every second, 300 pods
@@ -7,6 +7,14 @@ that fit come one after the other. Measured is the time from a pod's creation to
 
 Targets: the 99th percentile is at most 1 s, and at most twice that of the run without hopeless pods. Exit
 code 1 when one is missed.
+
+With ``--lock-preemption``, the 5,000 pods wait for locks instead, so the operator plans for them. Holders
+have locked both devices of nine nodes in ten, and never end. The waiting pods need these nodes. They have
+1,000 values, 8 namespaces and 4 priorities, of which two are above the holders'. The newcomers have the
+lowest priority and the holders' values, so they have to pass the closed devices. For each mode a new operator
+starts, and the newcomers come as soon as it has tried all pods, while it makes its plans.
+
+Target: the 99th percentile is at most 1 s.
 """
 
 from __future__ import annotations
@@ -18,17 +26,25 @@ import os
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 
-from harness.operator import Process, Site
+from harness.operator import Process, Site, install
 
 from bench._observer import Seen
-from bench.operator import ROOT, Bench, cpu_seconds, mebibytes, running, show, until
+from bench.operator import DEVICES, SUBNETS, Bench, Json, cpu_seconds, mebibytes, running, show, until
 from e2e import local
+from e2e.product import allow_evictions
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.login import Login
 
 PATIENCE = 60.0
 """Seconds after the last newcomer; who has no allocation then counts as having waited until then."""
+MODES = ("off", "close", "evict")
+TENANTS = 8
+PRIORITIES, HOLDERS = (50, 100, 200, 300), 100
+"""The priorities of the pods that wait for locks, and that of the holders."""
+LOCKED = {"bench/locked": "true"}
+"""The label of the nodes whose devices are held."""
 
 
 def main(argv: Sequence[str]) -> int:
@@ -39,19 +55,35 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--nodes", type=int, default=1000)
     parser.add_argument("--newcomers", type=int, default=300)
     parser.add_argument("--hopeless", type=int, nargs="+", default=[0, 500, 5000], help="pods of each run")
+    parser.add_argument(
+        "--lock-preemption",
+        nargs="+",
+        choices=MODES,
+        help="a run of each mode, beside pods that wait for locks",
+    )
+    parser.add_argument("--waiting", type=int, default=5000, help="pods that wait for locks")
     parser.set_defaults(raised_limits=False)
     args = parser.parse_args(argv)
+    if args.lock_preemption and args.nodes < 5 * SUBNETS:
+        parser.error(
+            f"--lock-preemption needs {5 * SUBNETS} nodes: a free device for each value of the newcomers"
+        )
     cluster = local.up(local.Options(name=f"bench-{os.getpid()}", nodes=0, scheduler_qps=50))
     try:
-        cluster.kubectl("apply", "--server-side", "-k", str(ROOT / "manifests/overlays/local"))
+        install(cluster)
+        allow_evictions(cluster)
         for number in range(args.nodes):
-            cluster.add_node(f"node-{number:02}")
-        return asyncio.run(run(Newcomers(cluster, Client(Login(str(cluster.kubeconfig))), args)))
+            cluster.add_node(f"node-{number:02}", labels=LOCKED if number % 10 else None)
+        bench = Newcomers(cluster, Client(Login(str(cluster.kubeconfig))), args)
+        missed = asyncio.run(beside_waiters(bench) if args.lock_preemption else beside_hopeless(bench))
     finally:
         cluster.down()
+    print("missed: " + ", ".join(missed) if missed else "all targets met")
+    return 1 if missed else 0
 
 
-async def run(bench: Newcomers) -> int:
+async def beside_hopeless(bench: Newcomers) -> list[str]:
+    """Returns the missed targets."""
     async with bench.admin:
         bench.shared = await bench.site("devices")
         p99 = {}
@@ -59,42 +91,102 @@ async def run(bench: Newcomers) -> int:
             bench.operator = operator
             await until("the operator to allocate", operator.allocating, operator)
             for hopeless in sorted(bench.args.hopeless):
-                figures = await bench.beside(hopeless)
-                figures["MiB"] = mebibytes(operator)
+                await bench.add_hopeless(hopeless)
+                figures = await bench.newcomers(f"newcomers-{hopeless}")
                 show(f"{hopeless}", figures)
                 p99[hopeless] = figures["p99"]
     quiet = p99[min(p99)]
-    missed = [
+    return [
         f"{hopeless} hopeless pods: p99 {seconds:.2f} s"
         for hopeless, seconds in p99.items()
         if seconds > 1 or seconds > 2 * quiet
     ]
-    print("missed: " + ", ".join(missed) if missed else "all targets met")
-    return 1 if missed else 0
+
+
+async def beside_waiters(bench: Newcomers) -> list[str]:
+    """Returns the missed targets."""
+    missed = []
+    async with bench.admin:
+        await bench.add_waiters()
+        for mode in bench.args.lock_preemption:
+            with running(bench.cluster, bench.args, more=("--lock-preemption", mode)) as operator:
+                bench.operator = operator
+                start = await bench.first_pass(f"first-{mode}")
+                figures = await bench.newcomers(f"newcomers-{mode}")
+                figures["start"] = start
+                figures["closed"] = operator.metric("closed_devices")
+                figures["evicted"] = operator.metric("evictions_total", 'outcome="evicted"')
+            show(mode, figures)
+            if figures["p99"] > 1:
+                missed.append(f"{mode}: p99 {figures['p99']:.2f} s")
+            if (mode != "off" and not figures["closed"]) or (mode == "evict" and not figures["evicted"]):
+                missed.append(f"{mode}: the waiting pods got no plans")
+    return missed
 
 
 class Newcomers(Bench):
     operator: Process
     shared: Site
 
-    async def beside(self, hopeless: int) -> dict[str, float]:
-        """The waits of all newcomers beside that many hopeless pods, which stay for the next run."""
-        await self.namespace(f"hopeless-{hopeless}")
-        await self.namespace(f"newcomers-{hopeless}")
+    async def add_hopeless(self, count: int) -> None:
+        """Add pods that can never run. They stay for the next run."""
+        namespace = f"hopeless-{count}"
+        await self.namespace(namespace)
         await self.many(
-            (lambda n=n: self.pod_with_claim(f"hopeless-{hopeless}", n, slots=1000 + n % 20))
-            for n in range(hopeless)
+            partial(self.pod_with_claim, namespace, n, self.claim(self.shared, n, 1000 + n % 20))
+            for n in range(count)
         )
         await self.rest()
-        claims = f"/apis/resource.k8s.io/v1/namespaces/newcomers-{hopeless}/resourceclaims"
+
+    async def add_waiters(self) -> None:
+        """Publish the devices, lock most of them, and add the pods that wait for those."""
+        self.shared = site = await self.site("holders", devices=DEVICES[:2])
+        await self.priority_classes(*PRIORITIES)
+        for tenant in range(TENANTS):
+            await self.namespace(f"tenant-{tenant}")
+
+        async def hold(number: int, node: str, device: str) -> None:
+            pod = self.pod(number)
+            # No kubelet ends a victim, so its waiter keeps waiting.
+            pod["spec"] |= {"nodeName": node, "priorityClassName": f"p{HOLDERS}"}
+            pod["spec"]["terminationGracePeriodSeconds"] = 600
+            stored = await self.admin.request("POST", site.path("pod"), body=pod)
+            await self.hold(site, number, node, device, stored)
+
+        async def wait(number: int) -> None:
+            value = number // 5
+            claim = {**self.claim(site, number), "spec": site.claim_spec(f"rare-{value}")}
+            priority = PRIORITIES[value // TENANTS % len(PRIORITIES)]
+            spec = {"nodeSelector": LOCKED, "priorityClassName": f"p{priority}"}
+            await self.pod_with_claim(f"tenant-{value % TENANTS}", number, claim, **spec)
+
+        nodes = [f"node-{number:02}" for number in range(self.args.nodes) if number % 10]
+        await self.many(
+            partial(hold, number, *device)
+            for number, device in enumerate(itertools.product(nodes, DEVICES[:2]))
+        )
+        await self.many(partial(wait, number) for number in range(self.args.waiting))
+
+    async def first_pass(self, name: str) -> float:
+        """Seconds until a new operator has tried all pods. A pod of the lowest priority is the last."""
+        began = time.monotonic()
+        self.shared.run(name, "net-0")
+        await until("the first pass", lambda: self.shared.allocation(name), self.operator, seconds=600)
+        return time.monotonic() - began
+
+    async def newcomers(self, namespace: str) -> dict[str, float]:
+        """The waits of all newcomers, and the operator's share of a core and its memory meanwhile."""
+        await self.namespace(namespace)
+        claims = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
+        began, spent = time.monotonic(), cpu_seconds(self.operator.process.pid)
         seen = Seen(self.admin, claims, "", lambda claim: (claim.get("status") or {}).get("allocation"))
         total = self.args.newcomers
         async with asyncio.TaskGroup() as group:
             watching = group.create_task(seen.follow(await self.version(claims), total))
-            ending = group.create_task(self.end_pods(f"newcomers-{hopeless}"))
+            ending = group.create_task(self.end_pods(namespace))
             created = {}
             for number in range(total):
-                await self.pod_with_claim(f"newcomers-{hopeless}", number)
+                await self.pod_with_claim(namespace, number, self.claim(self.shared, number, 1))
                 created[f"c{number}"] = time.monotonic()
                 await asyncio.sleep(0.2)
             with suppress(TimeoutError):
@@ -104,13 +196,20 @@ class Newcomers(Bench):
             ending.cancel()
         now = time.monotonic()
         waits = sorted(seen.times.get(claim, now) - when for claim, when in created.items())
-        return {"p50": waits[total // 2], "p99": waits[int(total * 0.99)], "without": total - len(seen.times)}
+        return {
+            "p50": waits[total // 2],
+            "p99": waits[int(total * 0.99)],
+            "without": total - len(seen.times),
+            "CPU": (cpu_seconds(self.operator.process.pid) - spent) / (now - began),
+            "MiB": mebibytes(self.operator),
+        }
 
-    async def pod_with_claim(self, namespace: str, number: int, slots: int = 1) -> None:
-        claim = self.claim(self.shared, number, slots)
+    async def pod_with_claim(self, namespace: str, number: int, claim: Json, **spec: object) -> None:
+        pod = self.pod(number)
+        pod["spec"] |= spec
         claims = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
         await self.admin.request("POST", claims, body=claim)
-        await self.admin.request("POST", f"/api/v1/namespaces/{namespace}/pods", body=self.pod(number))
+        await self.admin.request("POST", f"/api/v1/namespaces/{namespace}/pods", body=pod)
 
     async def end_pods(self, namespace: str) -> None:
         """Two pods without claims end every second, each on another node."""

@@ -159,9 +159,11 @@ def show(what: str, figures: Mapping[str, float]) -> None:
 
 
 @contextmanager
-def running(cluster: Cluster, args: argparse.Namespace, other: Path | None = None) -> Iterator[Process]:
-    """``sharing-affinity run`` with its shipped settings, for the time of a block."""
-    flags = ["--log-level", "info", "--fence-settle", "0"]
+def running(
+    cluster: Cluster, args: argparse.Namespace, other: Path | None = None, more: Sequence[str] = ()
+) -> Iterator[Process]:
+    """``sharing-affinity run`` with its shipped settings and ``more`` flags, for the time of a block."""
+    flags = ["--log-level", "info", "--fence-settle", "0", *more]
     if args.raised_limits:
         flags += ["--kube-api-qps", "2000", "--kube-api-burst", "2000", "--concurrency", "32"]
     operator = Process(cluster.service_account_kubeconfig(SYSTEM, ACCOUNT), *flags, wrapper=code_of(other))
@@ -171,9 +173,9 @@ def running(cluster: Cluster, args: argparse.Namespace, other: Path | None = Non
         operator.stop()
 
 
-async def until(what: str, probe: Callable[[], Any], operator: Process) -> None:
+async def until(what: str, probe: Callable[[], Any], operator: Process, seconds: float = 120) -> None:
     """Return when ``probe`` returns something true."""
-    await asyncio.to_thread(eventually, what, probe, 120, operator)
+    await asyncio.to_thread(eventually, what, probe, seconds, operator)
 
 
 def mebibytes(operator: Process, what: str = "VmRSS") -> float:
@@ -213,13 +215,20 @@ class Bench:
         while not (await self.admin.request("GET", accounts))["items"]:  # noqa: ASYNC110 - the server's state
             await asyncio.sleep(0.1)
 
-    async def site(self, namespace: str, fenced: bool = True) -> Site:
-        """A namespace, and a pool of 8 devices on each node for its pods."""
+    async def priority_classes(self, *values: int) -> None:
+        """Make a PriorityClass ``pVALUE`` of each value."""
+        path = "/apis/scheduling.k8s.io/v1/priorityclasses"
+        await self.create((path, {"metadata": {"name": f"p{value}"}, "value": value}) for value in values)
+
+    async def site(
+        self, namespace: str, fenced: bool = True, devices: Sequence[str] = DEVICES, slots: int = 16
+    ) -> Site:
+        """A namespace, and a pool of devices on each node for its pods."""
         await self.namespace(namespace)
         site = Site(self.cluster, namespace)
         extractors = (SUBNET,) if fenced else None
         for number in range(self.args.nodes):
-            site.publish(f"node-{number:02}", DEVICES, extractors=extractors, fenced=fenced)
+            site.publish(f"node-{number:02}", devices, slots=slots, extractors=extractors, fenced=fenced)
         return site
 
     def claim(self, site: Site, number: int, slots: int | None = None) -> Json:
@@ -344,11 +353,35 @@ class Bench:
             spent["operator"] = cpu_seconds(operator.process.pid)
         return spent
 
+    async def hold(self, site: Site, number: int, node: str, device: str, pod: Json | None) -> None:
+        """Write an allocated claim, reserved for a pod if there is one."""
+        stored = await self.admin.request("POST", site.path("claim"), body=self.claim(site, number))
+        result = {
+            "request": "nic",
+            "driver": site.driver,
+            "pool": node,
+            "device": device,
+            "shareID": _share(number),
+            "consumedCapacity": {"slots": "1"},
+        }
+        config = {"source": "FromClaim", **stored["spec"]["devices"]["config"][0]}
+        only = {"key": "metadata.name", "operator": "In", "values": [node]}
+        stored["status"] = {
+            "allocation": {
+                "devices": {"results": [result], "config": [config]},
+                "nodeSelector": {"nodeSelectorTerms": [{"matchFields": [only]}]},
+                "allocationTimestamp": "2026-01-01T00:00:00Z",
+            }
+        }
+        if pod is not None:
+            user = {"resource": "pods", "name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}
+            stored["status"]["reservedFor"] = [user]
+        await self.admin.request("PUT", site.path("claim", f"c{number}", "status"), body=stored)
+
     async def restart(self, total: int) -> dict[str, float]:
         """A fresh process over ``total`` allocated claims."""
         name = "restart"
         site = await self.site(name)
-        claims = f"/apis/resource.k8s.io/v1/namespaces/{name}/resourceclaims"
 
         async def run(number: int) -> Json:
             body = self.pod(number)
@@ -359,30 +392,8 @@ class Bench:
             return stored
 
         async def make(number: int) -> None:
-            stored = await self.admin.request("POST", claims, body=self.claim(site, number))
-            node = f"node-{number % self.args.nodes:02}"
-            result = {
-                "request": "nic",
-                "driver": site.driver,
-                "pool": node,
-                "device": f"eth{number % 8}",
-                "shareID": _share(number),
-                "consumedCapacity": {"slots": "1"},
-            }
-            config = {"source": "FromClaim", **stored["spec"]["devices"]["config"][0]}
-            only = {"key": "metadata.name", "operator": "In", "values": [node]}
-            stored["status"] = {
-                "allocation": {
-                    "devices": {"results": [result], "config": [config]},
-                    "nodeSelector": {"nodeSelectorTerms": [{"matchFields": [only]}]},
-                    "allocationTimestamp": "2026-01-01T00:00:00Z",
-                }
-            }
-            if number < self.args.running_pods:
-                pod = (await run(number))["metadata"]
-                reserved = {"resource": "pods", "name": pod["name"], "uid": pod["uid"]}
-                stored["status"]["reservedFor"] = [reserved]
-            await self.admin.request("PUT", f"{claims}/c{number}/status", body=stored)
+            pod = await run(number) if number < self.args.running_pods else None
+            await self.hold(site, number, f"node-{number % self.args.nodes:02}", f"eth{number % 8}", pod)
 
         await self.many((lambda n=n: make(n)) for n in range(total))
         await self.many((lambda n=n: run(n)) for n in range(total, self.args.running_pods))
