@@ -50,13 +50,16 @@ class Admission:
         self._order: list[tuple[int, str, PodKey]] = []
         self._rests: dict[tuple[DeviceId, bool], tuple[float, int]] = {}
         """By device and whether the plan evicted: the end of the rest, and its multiple."""
+        self._passed_over: set[PodKey] = set()
+        self._endings = 0
+        """The pods that got no plan, and `Plans.endings` when they were last offered."""
         self._offset = 0
         self.closings = 0
         """The number of devices that were closed since the last review."""
 
     @property
     def busy(self) -> bool:
-        return bool(self._order)
+        return bool(self._order or (self._passed_over and self._endings != self._plans.endings))
 
     def offer(self, pod: Pod) -> None:
         """A pod found no node."""
@@ -102,6 +105,9 @@ class Admission:
 
     def step(self, now: float) -> Changes | None:
         """Plan for the next pod. None: evaluations have to be made first."""
+        if not self._order:
+            self._offer_again()
+            return Changes()
         place = heapq.heappop(self._order)
         try:
             changes = self.attempt(place[2], now, self._plan)
@@ -111,7 +117,17 @@ class Admission:
                 return None
             changes = None  # its claim has a lost write, and the pod is offered again after that
         self._queued.discard(place[2])
+        # Without other plans, none can be in the way.
+        if changes is not None and self._plans.by_pod and place[2] not in self._plans.by_pod:
+            self._passed_over.add(place[2])
         return changes or Changes()
+
+    def _offer_again(self) -> None:
+        """A plan has ended. It may have had the device or the share that another pod needs."""
+        waiting = [self._state.pods[key] for key in self._passed_over if key in self._state.pending]
+        self._passed_over, self._endings = set(), self._plans.endings
+        for pod in waiting:
+            self.offer(pod)
 
     def _planner(self, attempt: Attempt, nodes: int) -> Planner:
         def rests(device: DeviceId, evicting: bool) -> bool:

@@ -26,7 +26,7 @@ from sharing_affinity.engine.preemption.holders import Allowance, holders_of, li
 from sharing_affinity.engine.preemption.planner import devices_of, without
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.plans import Plan, device_names, opened
+from sharing_affinity.engine.state.plans import Plan, device_names
 from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import (
     Changes,
@@ -73,7 +73,7 @@ class Supervisor:
             served = self._state.is_served(plan.waiter)
             if served != plan.served:
                 plan.served, plan.progress_at, plan.check_at = served, now, 0.0
-                changes |= opened(plan)
+                changes |= self._plans.opened(plan)
             ending = self._follow_holders(plan, now) or self._overdue(plan, now)
             victims = live_victims(self._state, plan) if plan.stored and now >= plan.evict_at else []
             if ending is None and not served and (victims or now >= plan.check_at) and checks < _CHECKS:

@@ -124,7 +124,7 @@ class ClusterState:
         self.without = self._claims.without
 
         self.is_served = self._pods.is_served
-        self.plans = Plans(options, self.ledger, self.is_served, self.notices)
+        self.plans = Plans(options, self.ledger, self.is_served, self._pools.freed, self.notices)
 
         self.storage = StorageTracker(self.nodes, self.usage)
         self.volumes, self.volume_claims = self.storage.volumes, self.storage.claims

@@ -16,14 +16,14 @@ Every replica follows the plans in the conditions of pods. So a new leader has t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine import hints
+from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.state.services import Services
 from sharing_affinity.engine.types import Changes, LockPreemption, Notice, Options, PodKey
 from sharing_affinity.locks import DeviceId, Ledger
@@ -65,9 +65,17 @@ class Plans:
     """Plans by waiter and by device. Methods return the changes, for refused pods and for views."""
 
     def __init__(
-        self, options: Options, ledger: Ledger, is_served: Callable[[Pod], bool], notices: list[Notice]
+        self,
+        options: Options,
+        ledger: Ledger,
+        is_served: Callable[[Pod], bool],
+        freed: Callable[[Iterable[DeviceId]], Hints],
+        notices: list[Notice],
     ) -> None:
         self._options, self._ledger, self._is_served, self._notices = options, ledger, is_served, notices
+        self._freed = freed
+        self.endings = 0
+        """Grows by one for each plan that ends."""
         self.enabled = options.lock_preemption != LockPreemption.OFF
         self.services = Services()
         self.by_pod: dict[PodKey, Plan] = {}
@@ -120,7 +128,13 @@ class Plans:
         if plan.content.victims and not plan.evict_at and plan.restored_at == NEVER:
             self.evicted.discard(plan.waiter.meta.uid)  # no eviction was sent
         self._ended[plan.waiter.meta.uid] = plan.content.since
-        return opened(plan)
+        self.endings += 1
+        return self.opened(plan)
+
+    def opened(self, plan: Plan) -> Changes:
+        """The changes when a plan no longer keeps pods out. Only pods that can use its devices are woken."""
+        devices = plan.content.devices
+        return Changes(self._freed(devices), frozenset(device[:2] for device in devices))
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
         """A pod has changed. ``None``: it did not exist, or is gone."""
@@ -190,12 +204,6 @@ class Plans:
         waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
         message = f"evicted to free {device_names(plan)} for {waiter}, which has a higher priority"
         self._notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))
-
-
-def opened(plan: Plan) -> Changes:
-    """The changes when a plan no longer keeps pods out."""
-    devices = plan.content.devices
-    return Changes(frozenset(hints.unlocked(d[0]) for d in devices), frozenset(d[:2] for d in devices))
 
 
 def device_names(plan: Plan) -> str:

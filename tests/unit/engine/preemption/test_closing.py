@@ -23,7 +23,7 @@ def test_lower_priorities_no_longer_keep_the_device_locked(mode, joins):
     assert bool(w.start("late", "A")) is joins
     w.end("holder")
     assert bool(w.devices("waiter")) is not joins
-    assert (w.closed(), w.evicted) == ({}, [])
+    assert (w.closed(), w.evicted) == ({} if joins else {"eth1": "late"}, [])
 
 
 def test_both_pods_are_told_and_no_message_names_a_value_or_the_other_pod():
@@ -229,3 +229,14 @@ def test_a_pod_does_not_wait_for_the_end_of_its_own_claim():
     w.show(o.claim("second", "B"), o.pod("waiter", ["shared", "second"], priority=10))
     w.wait(2)
     assert w.closed() == {}
+
+
+def test_the_end_of_a_plan_wakes_only_pods_that_can_join_and_passes_the_device_on():
+    w = contended()
+    w.start("same", "A")
+    w.start("other", "C", 5)
+    w.release("waiter")
+    w.now += 10.0
+    assert [one.pod[1] for one in w.engine.work(w.now, w.new_uuid)] == ["same"]
+    w.run()
+    assert w.closed() == {"eth1": "other"}
