@@ -20,6 +20,7 @@ import structlog
 
 from sharing_affinity.api import names
 from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.access import is_allowed
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import ESSENTIAL, FEEDS, Kind
@@ -186,23 +187,9 @@ async def missing_permissions(client: Client, needed: Iterable[Permission]) -> l
     """What of this the caller may not do, in words."""
 
     async def missing(verb: str, group: str, version: str, resource: str, subresource: str) -> str | None:
-        review = {
-            "apiVersion": "authorization.k8s.io/v1",
-            "kind": "SelfSubjectAccessReview",
-            "spec": {
-                "resourceAttributes": {
-                    "verb": verb,
-                    "group": group,
-                    "version": version,
-                    "resource": resource,
-                    "subresource": subresource,
-                }
-            },
-        }
-        answer = await client.request(
-            "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", body=review
-        )
-        if answer["status"].get("allowed"):
+        if await is_allowed(
+            client, verb=verb, group=group, version=version, resource=resource, subresource=subresource
+        ):
             return None
         what = f"{resource}/{subresource}" if subresource else resource
         return f"missing permission: {verb} {what}{'.' + group if group else ''} in the whole cluster"
