@@ -86,18 +86,12 @@ class ClaimWrites:
 
     def follow_up(self, order: FollowUp) -> None:
         """Take a step, unless one for the same object is in progress."""
-        if order.uid not in self._following:
-            self._following.add(order.uid)
-            task = self._start(follow_up(order, self._writer, self._ask))
-            task.add_done_callback(lambda _: self._following.discard(order.uid))
+        self._start_once(order.uid, lambda: follow_up(order, self._writer, self._ask))
 
     def plan_order(self, order: PlanOrder) -> None:
         """Store a plan or evict its victims, unless this is in progress for the same pod."""
         key = f"{type(order).__name__}/{order.pod}"
-        if key not in self._following:
-            self._following.add(key)
-            task = self._start(plan_orders.send(order, self._writer, self._metrics, self._leads))
-            task.add_done_callback(lambda _: self._following.discard(key))
+        self._start_once(key, lambda: plan_orders.send(order, self._writer, self._metrics, self._leads))
 
     async def drain(self, seconds: float = float("inf")) -> bool:
         """Wait for the writes in flight; False when some had to be cut short after ``seconds``."""
@@ -123,6 +117,12 @@ class ClaimWrites:
         self._tasks.add(task)
         task.add_done_callback(self._ended)
         return task
+
+    def _start_once(self, key: str, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Start work, unless work with this key is in progress."""
+        if key not in self._following:
+            self._following.add(key)
+            self._start(work()).add_done_callback(lambda _: self._following.discard(key))
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
