@@ -18,6 +18,8 @@ DRIVER_KIND: Final = "SharingAffinityDriver"
 DRIVER_PLURAL: Final = "sharingaffinitydrivers"
 POOL_KIND: Final = "SharingAffinityPool"
 POOL_PLURAL: Final = "sharingaffinitypools"
+NODE_GROUP_KIND: Final = "SharingAffinityNodeGroup"
+NODE_GROUP_PLURAL: Final = "sharingaffinitynodegroups"
 
 FENCE_KEY: Final = f"{GROUP}/managed"
 """The key of the device taint that keeps kube-scheduler off affinity pools."""

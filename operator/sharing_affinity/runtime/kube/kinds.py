@@ -71,6 +71,9 @@ DRIVERS: Final = Kind(
     optional=True,
 )
 POOL_VIEWS: Final = Kind("SharingAffinityPool", "sharingaffinity.dev/v1alpha1", "sharingaffinitypools")
+NODE_GROUPS: Final = Kind(
+    "SharingAffinityNodeGroup", "sharingaffinity.dev/v1alpha1", "sharingaffinitynodegroups", optional=True
+)
 NODES: Final = Kind("Node", "v1", "nodes")
 VOLUMES: Final = Kind("PersistentVolume", "v1", "persistentvolumes")
 VOLUME_CLAIMS: Final = Kind("PersistentVolumeClaim", "v1", "persistentvolumeclaims", namespaced=True)

@@ -1,0 +1,85 @@
+"""The view of a SharingAffinityNodeGroup: nodes with devices that an autoscaler adds and removes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from sharing_affinity.api import names
+from sharing_affinity.api.meta import ObjectMeta, read_meta
+from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.reader import Reader
+
+STARTUP_TIMEOUT: Final = 900
+_FIELDS: Final = (
+    "autoscaler", "deviceClassNames", "nodeSelector", "tolerations", "maxNodes", "startupTimeoutSeconds",
+)  # fmt: skip
+
+
+class Autoscaler(StrEnum):
+    KARPENTER = "Karpenter"
+    CLUSTER_AUTOSCALER = "ClusterAutoscaler"
+
+
+@dataclass(frozen=True, slots=True)
+class Pause:
+    """``failures`` is the number of unused nodes in a row. No node is asked for before ``until``."""
+
+    failures: int = 0
+    until: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class NodeGroup:
+    """``pause`` is from the status. It ends with a change of the spec."""
+
+    meta: ObjectMeta
+    generation: int
+    autoscaler: Autoscaler
+    device_classes: frozenset[str]
+    node_selector: Mapping[str, str]
+    tolerations: tuple[PodToleration, ...]
+    max_nodes: int
+    startup_timeout: int = STARTUP_TIMEOUT
+    pause: Pause = Pause()
+    unsupported: tuple[str, ...] = ()
+
+    @property
+    def name(self) -> str:
+        return self.meta.name
+
+    @property
+    def sizes_nodes(self) -> bool:
+        """Whether ask pods have requests. Karpenter chooses the instance type by them. Cluster Autoscaler
+        also scales for the waiting pods themselves, and would count the requests twice."""
+        return self.autoscaler is Autoscaler.KARPENTER
+
+
+def parse_node_group(raw: object) -> NodeGroup:
+    """A SharingAffinityNodeGroup. Raises :class:`BadObject`."""
+    root = Reader.document_of(raw, names.NODE_GROUP_KIND)
+    spec, status = root.obj("spec"), root.obj("status")
+    autoscaler, selector = spec.text("autoscaler", None), spec.text_map("nodeSelector")
+    if autoscaler not in tuple(Autoscaler):
+        raise spec.fail("autoscaler", f"is {autoscaler!r}, not {' or '.join(Autoscaler)}")
+    if not selector:
+        raise spec.fail("nodeSelector", "is missing")
+    generation = root.obj("metadata").integer("generation")
+    pause = Pause(status.integer("failures"), status.time("pausedUntil") or 0.0)
+    return NodeGroup(
+        meta=read_meta(root),
+        generation=generation,
+        autoscaler=Autoscaler(autoscaler),
+        device_classes=frozenset(spec.texts("deviceClassNames")),
+        node_selector=selector,
+        tolerations=spec.many(
+            "tolerations",
+            lambda r: PodToleration(r.text("key"), r.text("operator"), r.text("value"), r.text("effect")),
+        ),
+        max_nodes=spec.integer("maxNodes", None),
+        startup_timeout=spec.integer("startupTimeoutSeconds", STARTUP_TIMEOUT),
+        pause=pause if status.integer("observedGeneration") == generation else Pause(),
+        unsupported=spec.unknown(*_FIELDS),
+    )

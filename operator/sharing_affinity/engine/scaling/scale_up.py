@@ -1,0 +1,38 @@
+"""The result of planning: the nodes that waiting pods need."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+
+from sharing_affinity.api.placeholders import Wish
+from sharing_affinity.engine.types import PodKey
+
+
+@dataclass(slots=True)
+class GroupNeeds:
+    """What the waiting pods need of one node group."""
+
+    wishes: list[Wish] = field(default_factory=list)
+    """The missing nodes, the most important first. There may be more than the group's maximum."""
+    unseen: list[Wish] = field(default_factory=list)
+    """One node of each kind that the group has not had yet. Its devices decide how many more follow."""
+    pods: int = 0
+    """The number of pods that these nodes would serve."""
+    unmatched: int = 0
+    """The number of pods that no device of the group's nodes matches. Another driver may still start."""
+
+
+@dataclass(slots=True)
+class ScaleUp:
+    """``nodes`` and ``served`` also cover drivers without a node group, with copies of their nodes."""
+
+    groups: dict[str, GroupNeeds] = field(default_factory=dict)
+    nodes: Counter[str] = field(default_factory=Counter)
+    """The number of missing nodes by driver. An empty name stands for drivers that have no node yet."""
+    served: dict[PodKey, str] = field(default_factory=dict)
+    """The pods that new nodes would serve, with the driver."""
+    expected: set[str] = field(default_factory=set)
+    """The existing nodes that waiting pods will get in a moment."""
+    undecided_since: str | None = None
+    """The creationTimestamp of the oldest pod that was left out, because it has no decision yet."""
