@@ -12,11 +12,17 @@ import prometheus_client
 from prometheus_client import CollectorRegistry, Gauge, Histogram, ProcessCollector
 
 from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Reason
+from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.runtime.kube.kinds import FEEDS
 from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.runtime.reporting.series import Series, bounded
 
 PREFIX = "sharing_affinity_"
+DRIVERS = 32
+"""Maximum number of drivers with series of their own."""
+UNKNOWN_DRIVER = "(unknown)"
+"""The label for pods whose driver has no device yet."""
 
 
 class Metrics:
@@ -61,6 +67,25 @@ class Metrics:
         self.evictions = self._counter(
             "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"
         )
+        self._missing_nodes = Series(
+            self._gauge("missing_nodes", "New nodes that the waiting pods need.", "driver")
+        )
+        self._pods_needing_nodes = Series(
+            self._gauge("pods_needing_nodes", "Waiting pods that new nodes would serve.", "driver")
+        )
+        self._groups = {
+            name: self._gauge(f"node_group_{name}", text, "group")
+            for name, text in (
+                ("nodes", "Nodes of a SharingAffinityNodeGroup."),
+                ("asked_nodes", "Nodes that the group has asked its autoscaler for."),
+                ("waiting_pods", "Pods that wait for a new node of the group."),
+                ("max_nodes", "The group's maxNodes."),
+                ("paused", "1 if the group asks for no nodes, because new nodes stayed unused."),
+                ("ready", "1 if the group has the condition Ready."),
+                ("limited", "1 if the group needs more nodes than maxNodes allows."),
+            )
+        }
+        self._shown_groups: set[str] = set()
         # The operator itself.
         self.leader = self._gauge("leader", "1 if this replica is the leader.")
         self.pending_pods = self._gauge("pending_pods", "Pods that wait for the operator.")
@@ -158,6 +183,41 @@ class Metrics:
         for ending in review.endings:
             self.reopenings.labels(ending.value).inc()
 
+    def show_scale_up(self, plan: ScaleUp) -> None:
+        """Set the missing nodes, and the pods that they would serve, by driver."""
+        pods = Counter(plan.served.values())
+        labels = bounded([*plan.nodes, *pods], DRIVERS)
+        for series, numbers in ((self._missing_nodes, plan.nodes), (self._pods_needing_nodes, pods)):
+            sums: Counter[tuple[str, ...]] = Counter()
+            for driver, number in numbers.items():
+                sums[labels[driver] or UNKNOWN_DRIVER,] += number
+            series.show(sums)
+
+    def show_node_group(
+        self,
+        name: str,
+        *,
+        nodes: int,
+        asked: int,
+        waiting: int,
+        max_nodes: int,
+        paused: bool,
+        ready: bool,
+        limited: bool,
+    ) -> None:
+        """Set the gauges of a SharingAffinityNodeGroup."""
+        self._shown_groups.add(name)
+        values = (nodes, asked, waiting, max_nodes, paused, ready, limited)
+        for gauge, value in zip(self._groups.values(), values, strict=True):
+            gauge.labels(name).set(value)
+
+    def forget_node_group(self, name: str) -> None:
+        """Remove the series of a group. Idempotent."""
+        if name in self._shown_groups:
+            self._shown_groups.remove(name)
+            for gauge in self._groups.values():
+                gauge.remove(name)
+
     def step_down(self) -> None:
         """Reset the metrics that only the leader knows."""
         self.leader.set(0)
@@ -170,3 +230,6 @@ class Metrics:
         ):
             gauge.set(0)
         self.show_parked(Counter())
+        self.show_scale_up(ScaleUp())
+        for name in tuple(self._shown_groups):
+            self.forget_node_group(name)

@@ -7,6 +7,7 @@ from collections import Counter
 from prometheus_client import generate_latest
 
 from sharing_affinity.engine import Reason
+from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.runtime.kube.kinds import FEEDS
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -46,3 +47,41 @@ def test_parked_pods_are_shown_by_reason_while_leading() -> None:
     assert 'parked_pods{reason="SharingAffinityClaimError"} 0.0' in less
     for name in ("leader", "locked_devices", 'parked_pods{reason="FailedAffinityAllocation"}'):
         assert f"sharing_affinity_{name} 0.0" in after
+
+
+def samples(metrics, name):
+    """The values of a metric by their label values."""
+    return {
+        tuple(sample.labels.values()): sample.value
+        for family in metrics.registry.collect()
+        for sample in family.samples
+        if sample.name == f"sharing_affinity_{name}"
+    }
+
+
+def test_missing_nodes_are_shown_by_driver_while_leading() -> None:
+    metrics = Metrics()
+    served = {("team", "a"): "nic", ("team", "b"): "nic", ("team", "c"): ""}
+    metrics.show_scale_up(ScaleUp(nodes=Counter({"nic": 1, "": 1}), served=served))
+
+    assert samples(metrics, "missing_nodes") == {("nic",): 1, ("(unknown)",): 1}
+    assert samples(metrics, "pods_needing_nodes") == {("nic",): 2, ("(unknown)",): 1}
+    metrics.step_down()
+    assert samples(metrics, "missing_nodes") == samples(metrics, "pods_needing_nodes") == {}
+
+
+def test_a_node_group_has_series_until_it_goes_or_the_leader_steps_down() -> None:
+    metrics = Metrics()
+    for name in ("nics", "gpus"):
+        metrics.show_node_group(
+            name, nodes=5, asked=2, waiting=9, max_nodes=7, paused=False, ready=True, limited=True
+        )
+    metrics.forget_node_group("gpus")
+    metrics.forget_node_group("gpus")
+
+    wanted = {"nodes": 5, "asked_nodes": 2, "waiting_pods": 9, "max_nodes": 7}
+    wanted |= {"paused": 0, "ready": 1, "limited": 1}
+    for name, value in wanted.items():
+        assert samples(metrics, f"node_group_{name}") == {("nics",): value}
+    metrics.step_down()
+    assert 'group="' not in exposed(metrics)
