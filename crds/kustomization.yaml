@@ -4,3 +4,4 @@ resources:
   - sharingaffinity.dev_sharingaffinityslices.yaml
   - sharingaffinity.dev_sharingaffinitypools.yaml
   - sharingaffinity.dev_sharingaffinitydrivers.yaml
+  - sharingaffinity.dev_sharingaffinitynodegroups.yaml

@@ -206,6 +206,258 @@ kind: CustomResourceDefinition
 metadata:
   labels:
     app.kubernetes.io/part-of: sharing-affinity
+  name: sharingaffinitynodegroups.sharingaffinity.dev
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  group: sharingaffinity.dev
+  names:
+    categories:
+    - sharing-affinity
+    kind: SharingAffinityNodeGroup
+    listKind: SharingAffinityNodeGroupList
+    plural: sharingaffinitynodegroups
+    shortNames:
+    - sang
+    singular: sharingaffinitynodegroup
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.autoscaler
+      name: Autoscaler
+      priority: 1
+      type: string
+    - description: Nodes that match the selector
+      jsonPath: .status.nodes
+      name: Nodes
+      type: integer
+    - description: Pods that wait for a new node
+      jsonPath: .status.waitingPods
+      name: Waiting
+      type: integer
+    - description: Nodes that the autoscaler is asked for
+      jsonPath: .status.askedNodes
+      name: Asked
+      type: integer
+    - jsonPath: .spec.maxNodes
+      name: Max
+      type: integer
+    - description: The operator keeps nodes and asks for new ones
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - description: Reason of the Ready condition
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          SharingAffinityNodeGroup names nodes with shared devices that Karpenter or Cluster Autoscaler manages. The
+          operator asks for nodes when pods wait for a device, and keeps each node until its last holder ends. It
+          does so with pause pods, which are deleted with this object.
+        properties:
+          apiVersion:
+            type: string
+          kind:
+            type: string
+          metadata:
+            type: object
+          spec:
+            properties:
+              autoscaler:
+                description: The autoscaler that adds and removes the nodes. Each needs another form of pause pods.
+                enum:
+                - Karpenter
+                - ClusterAutoscaler
+                type: string
+              deviceClassNames:
+                description: The DeviceClasses whose devices a new node brings.
+                items:
+                  maxLength: 253
+                  type: string
+                  x-kubernetes-validations:
+                  - message: must be the name of a DeviceClass, such as nic.example.com
+                    rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                maxItems: 32
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: set
+              maxNodes:
+                description: |-
+                  The operator asks for no node beyond this number. All nodes that match the selector count, and so do
+                  nodes that are asked for. With 0 it only keeps the nodes that have holders.
+                format: int32
+                maximum: 2147483647
+                minimum: 0
+                type: integer
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                  x-kubernetes-validations:
+                  - message: must be a label value, with letters and digits, and with '-', '_' or '.' between them
+                    rule: self.matches('^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$')
+                description: |-
+                  Labels of the nodes. The autoscaler must know them before a node exists: use labels of the NodePool
+                  or of the node group's template.
+                maxProperties: 32
+                minProperties: 1
+                type: object
+                x-kubernetes-validations:
+                - message: each key must be a label key, such as karpenter.sh/nodepool
+                  rule: self.all(key, !format.qualifiedName().validate(key).hasValue())
+              startupTimeoutSeconds:
+                default: 900
+                description: |-
+                  How long a new node may take to get its first holder; 900 by default. Then the node is released, and
+                  the group pauses for the same time. Each further failure doubles the pause, up to 8 times this time.
+                format: int32
+                maximum: 2147483647
+                minimum: 1
+                type: integer
+              tolerations:
+                description: Tolerations for the taints of the nodes, as in a pod.
+                items:
+                  properties:
+                    effect:
+                      description: 'Effect of the taint. Unset: all effects.'
+                      enum:
+                      - NoSchedule
+                      - PreferNoSchedule
+                      - NoExecute
+                      type: string
+                    key:
+                      description: 'Key of the taint. Unset: all keys.'
+                      maxLength: 317
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be the key of a taint, such as example.com/nics
+                        rule: self == '' || !format.qualifiedName().validate(self).hasValue()
+                    operator:
+                      description: Equal, the default, compares the value. Exists tolerates any value.
+                      enum:
+                      - Equal
+                      - Exists
+                      type: string
+                    value:
+                      description: Value of the taint.
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a label value, with letters and digits, and with '-', '_' or '.' between them
+                        rule: self.matches('^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$')
+                  type: object
+                  x-kubernetes-validations:
+                  - message: set a key, or the operator Exists to tolerate all taints
+                    rule: self.?key.orValue('') != '' || self.?operator.orValue('') == 'Exists'
+                  - message: the operator Exists takes no value
+                    rule: self.?operator.orValue('') != 'Exists' || self.?value.orValue('') == ''
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+            required:
+            - autoscaler
+            - deviceClassNames
+            - nodeSelector
+            - maxNodes
+            type: object
+          status:
+            description: What the operator found.
+            properties:
+              askedNodes:
+                description: Number of nodes that the autoscaler is asked for.
+                format: int64
+                minimum: 0
+                type: integer
+              conditions:
+                description: |-
+                  Ready: the operator keeps nodes and asks for new ones. Limited: waiting pods need more nodes than
+                  maxNodes allows.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - lastTransitionTime
+                  - reason
+                  - message
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              failures:
+                description: How often in a row a new node got no holder in time.
+                format: int64
+                minimum: 0
+                type: integer
+              nodes:
+                description: Number of nodes that match the selector.
+                format: int64
+                minimum: 0
+                type: integer
+              observedGeneration:
+                description: The generation of the spec that this status is about.
+                format: int64
+                minimum: 0
+                type: integer
+              pausedUntil:
+                description: The operator asks for no node before this time. A change of the spec ends the pause.
+                format: date-time
+                type: string
+              waitingPods:
+                description: Number of pods that wait for a new node of the group.
+                format: int64
+                minimum: 0
+                type: integer
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: the name becomes a label value, so it has at most 63 characters
+          rule: self.metadata.name.size() <= 63
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
   name: sharingaffinitypools.sharingaffinity.dev
   annotations:
     helm.sh/resource-policy: keep

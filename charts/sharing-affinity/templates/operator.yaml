@@ -100,6 +100,7 @@ rules:
   resources:
   - sharingaffinityslices
   - sharingaffinitydrivers
+  - sharingaffinitynodegroups
   verbs:
   - get
   - list
@@ -371,6 +372,20 @@ rules:
 - apiGroups:
   - sharingaffinity.dev
   resources:
+  - sharingaffinitynodegroups
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - sharingaffinity.dev
+  resources:
+  - sharingaffinitynodegroups/status
+  verbs:
+  - patch
+- apiGroups:
+  - sharingaffinity.dev
+  resources:
   - sharingaffinityslices/status
   - sharingaffinitypools/status
   - sharingaffinitydrivers/status
@@ -426,6 +441,7 @@ rules:
   - sharingaffinityslices
   - sharingaffinitypools
   - sharingaffinitydrivers
+  - sharingaffinitynodegroups
   verbs:
   - get
   - list

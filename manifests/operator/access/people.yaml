@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [sharingaffinity.dev]
-    resources: [sharingaffinityslices, sharingaffinitypools, sharingaffinitydrivers]
+    resources: [sharingaffinityslices, sharingaffinitypools, sharingaffinitydrivers, sharingaffinitynodegroups]
     verbs: [get, list, watch]
   - apiGroups: [resource.k8s.io]
     resources: [resourceslices, resourceclaims, deviceclasses, devicetaintrules]
@@ -45,7 +45,7 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 rules:
   - apiGroups: [sharingaffinity.dev]
-    resources: [sharingaffinityslices, sharingaffinitydrivers]
+    resources: [sharingaffinityslices, sharingaffinitydrivers, sharingaffinitynodegroups]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitypools]

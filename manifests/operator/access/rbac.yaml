@@ -63,6 +63,13 @@ rules:
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaimtemplates]
     verbs: [list]
+  # Node groups. The right to create their pause pods comes with manifests/components/autoscaling.
+  - apiGroups: [sharingaffinity.dev]
+    resources: [sharingaffinitynodegroups]
+    verbs: [get, list, watch]
+  - apiGroups: [sharingaffinity.dev]
+    resources: [sharingaffinitynodegroups/status]
+    verbs: [patch]
   # What people read.
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinityslices/status, sharingaffinitypools/status, sharingaffinitydrivers/status]

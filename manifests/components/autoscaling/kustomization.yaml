@@ -1,0 +1,8 @@
+# Lets the operator create the pause pods of SharingAffinityNodeGroups. SECURITY.md says what that right means.
+# It changes no other object, so `kubectl apply -k` and `kubectl delete -k` also take this folder alone.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+  - namespace.yaml
+  - priorityclass.yaml
+  - rbac.yaml
