@@ -5,9 +5,10 @@ few values replaced by expressions. `values.yaml` is written by hand and holds t
 the chart with its defaults renders what `kubectl apply -k manifests/overlays/default` applies; a test
 compares the two with the real helm.
 
-Names are fixed, since the product is installed once per cluster. The Namespace is not part of the chart: Helm
-needs it before it can install. Custom resource definitions are templates like all others, because Helm never
-upgrades those in a chart's folder `crds`; they are kept on uninstall, because all slices would go with them.
+Names are fixed, since the product is installed once per cluster. The operator's Namespace is not part of the
+chart: Helm needs it before it can install. That of the placeholders is, so that they go on uninstall. Custom
+resource definitions are templates like all others, because Helm never upgrades those in a chart's folder
+`crds`; they are kept on uninstall, because all slices would go with them.
 
 `helm upgrade --reuse-values` renders new templates with the defaults of the old chart. So a template must
 render the manifests' setting when a value is absent.
@@ -41,6 +42,7 @@ COMPONENTS = {
     "manifests/policies": ".Values.policies.enabled",
     "manifests/webhook": ".Values.webhook.enabled",
     "manifests/monitoring": ".Values.monitoring.enabled",
+    "manifests/components/autoscaling": "(.Values.autoscaling).enabled",
 }
 #: Where pods may be told to run; absent from the manifests.
 PLACEMENT = ("nodeSelector", "tolerations", "affinity")
@@ -113,8 +115,8 @@ def files(kustomize: Kustomize) -> dict[Path, str]:
     for folder, enabled in COMPONENTS.items():
         documents = [one for one in yaml.safe_load_all(kustomize(ROOT / folder)) if one]
         # The operator's folder contains the definitions as well.
-        others = {"Namespace"} if folder == "crds" else {"Namespace", "CustomResourceDefinition"}
-        body = "---\n".join(_template(one) for one in documents if one["kind"] not in others)
+        own = [one for one in documents if (one["kind"] == "CustomResourceDefinition") == (folder == "crds")]
+        body = "---\n".join(_template(one) for one in own if one["metadata"]["name"] != NAMESPACE)
         if enabled:
             body = f"{{{{- if {enabled} }}}}\n{body}{{{{- end }}}}\n"
         made[Path("templates") / f"{Path(folder).name}.yaml"] = HEADER % folder + body
@@ -150,6 +152,9 @@ def _template(document: Json) -> str:
                 if variable["name"] == "exemptNamespaces":
                     text = "printf \"'%s'\" .Values.policies.exemptNamespaces | quote"
                     variable["expression"] = expressions.scalar(text)
+                elif variable["name"] == "image":
+                    image = f"(.Values.autoscaling.image | default `{variable['expression'][1:-1]}`)"
+                    variable["expression"] = expressions.scalar(f"printf \"'%s'\" {image} | quote")
     text = yaml.dump(document, Dumper=_Dumper, sort_keys=False, width=10_000, allow_unicode=True)
     # Braces of Prometheus and Grafana are not Helm's.
     text = text.replace("{{", OPENING)

@@ -88,6 +88,13 @@ policies:
   # Comma-separated. Claims in these namespaces can bypass the operator.
   exemptNamespaces: ""
 
+# For Karpenter and Cluster Autoscaler; it does not scale the operator.
+autoscaling:
+  # Let the operator create the pause pods of SharingAffinityNodeGroups, in the namespace sharing-affinity-placeholders.
+  enabled: false
+  # The image of the pause pods, with tag or digest. Empty: registry.k8s.io/pause:3.10.
+  image: ""
+
 networkPolicy:
   enabled: true
   # TCP ports that the pods may connect to. `kubectl get endpointslice kubernetes -n default` shows the API server's.

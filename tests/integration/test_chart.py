@@ -120,6 +120,25 @@ def test_lock_preemption_that_cannot_work_is_refused(
     assert problem in run(*command, *values, check=False)
 
 
+def test_autoscaling(helm, kubectl, home):
+    assert rendered(helm, "--set=autoscaling.enabled=true") == kustomized(kubectl, "overlays/autoscaling")
+    image = "example.com:5000/pause@sha256:" + "a" * 64
+    assert rendered(helm, f"--set=autoscaling.image={image}") == rendered(helm)
+
+    found = rendered(helm, f"--set=autoscaling.enabled=true,autoscaling.image={image}")
+    assert pod_of(found, "operator")["spec"]["containers"][0]["args"] == [
+        "run",
+        f"--placeholder-image={image}",
+    ]
+    policy = found["ValidatingAdmissionPolicy", "", "sharing-affinity-pause-pods"]
+    assert {"name": "image", "expression": f"'{image}'"} in policy["spec"]["variables"]
+
+    command = [helm, "template", str(CHART), "--kube-version=1.37.0", "--set=autoscaling.enabled=true"]
+    flag = "--set=operator.extraArgs={--placeholder-image=pause}"
+    assert "set autoscaling.image" in run(*command, flag, check=False)
+    assert "/autoscaling/image" in run(*command, "--set=autoscaling.image=my pause", check=False)
+
+
 def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
     full = rendered(helm)
     without = rendered(helm, "--set", "networkPolicy.enabled=false")
@@ -128,12 +147,12 @@ def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
 
 
 def test_another_namespace_reaches_every_reference(helm: str, home: None) -> None:
-    found = rendered(helm, "--set", "monitoring.enabled=true", namespace="elsewhere")
+    found = rendered(helm, "--set=monitoring.enabled=true,autoscaling.enabled=true", namespace="elsewhere")
     definitions = {key for key in found if key[0] == "CustomResourceDefinition"}
     for key, document in found.items():
         if key not in definitions:
             assert chart.NAMESPACE not in yaml.safe_dump(document), key
-    assert {key[1] for key in found} == {"", "elsewhere"}
+    assert {key[1] for key in found} == {"", "elsewhere", "sharing-affinity-placeholders"}
 
 
 def test_values(helm: str, home: None, tmp_path: Path) -> None:

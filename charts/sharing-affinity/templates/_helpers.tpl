@@ -13,6 +13,14 @@
 {{- with include "sharing-affinity.lockPreemption" . }}
 - --lock-preemption={{ . }}
 {{- end }}
+{{- if (.Values.autoscaling).enabled }}
+{{- if contains "--placeholder-" (join " " .Values.operator.extraArgs) }}
+{{- fail "the policy for pause pods does not follow operator.extraArgs: remove --placeholder-*, and set autoscaling.image" }}
+{{- end }}
+{{- with .Values.autoscaling.image }}
+- {{ printf "--placeholder-image=%s" . | quote }}
+{{- end }}
+{{- end }}
 {{- with .Values.operator.logLevel }}
 - --log-level={{ . }}
 {{- end }}

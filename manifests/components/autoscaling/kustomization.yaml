@@ -6,3 +6,4 @@ resources:
   - namespace.yaml
   - priorityclass.yaml
   - rbac.yaml
+  - policy.yaml
