@@ -57,3 +57,18 @@ def wait_guarded(cluster):
 def allow(cluster):
     cluster.kubectl("apply", "--server-side", "--force-conflicts", "-k", str(COMPONENT))
     wait_guarded(cluster)
+
+
+def deployment(image, **container):
+    """The Deployment of an autoscaler."""
+    labels = {"app": "autoscaler"}
+    pod = {"containers": [{"name": "main", "image": image, **container}]}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "autoscaler", "namespace": "kube-system"},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": pod},
+        },
+    }

@@ -25,6 +25,7 @@ _MEANS: Final = {
     "Node": "nodes are those that slices name; their labels, taints and free resources are not considered",
     "DeviceTaintRule": "taints and fences that rules put on devices are not considered",
     "SharingAffinityDriver": "drivers that publish no affinity keys themselves are taken to have none",
+    "SharingAffinityNodeGroup": "nodes that an autoscaler could add are not considered",
     "PersistentVolume": "the node affinity of volumes is not considered",
     "PersistentVolumeClaim": "the node affinity of volumes is not considered",
     "StorageClass": "unbound volumes are not considered",

@@ -2,7 +2,8 @@
 
 Checks SharingAffinitySlices and SharingAffinityDrivers against their schema, compiles every extractor, adds
 up the estimated costs, and validates pools by all slices in the files. ResourceSlices are optional. Without
-them, the number of slices and the taints of a pool are not checked.
+them, the number of slices and the taints of a pool are not checked. SharingAffinityNodeGroups are checked
+against their schema.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="check slices: schema, extractors, cost, pools",
         description="Check SharingAffinitySlices and SharingAffinityDrivers: schema, CEL expressions, their "
         "cost, and the rules of pools. ResourceSlices are optional. With them, also the pool's size and its "
-        "taints are checked.",
+        "taints are checked. SharingAffinityNodeGroups are checked against their schema.",
         epilog=_EPILOG,
     )
     _arguments.add_files(parser, "slices to check")
@@ -64,6 +65,7 @@ def run(args: argparse.Namespace) -> int:
     import json
     from dataclasses import asdict
 
+    from sharing_affinity.api import names
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
     from sharing_affinity.manifests import kinds
@@ -71,10 +73,13 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
     # A wrong apiVersion of our own kinds is a finding.
-    documents = kinds.of_interest(read(args.filename, args.recursive), any_version=EXTRACTOR_KINDS)
+    ours = (*EXTRACTOR_KINDS, names.NODE_GROUP_KIND)
+    documents = kinds.of_interest(read(args.filename, args.recursive), any_version=ours)
     count = sum(document.raw["kind"] in KINDS for document in documents)
     if not count:
-        raise CommandError("nothing to check: the files have no slices and no SharingAffinityDriver")
+        raise CommandError(
+            "nothing to check: the files have no slices, SharingAffinityDrivers or node groups"
+        )
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version)
     if args.target == "native":
         findings += native_findings(documents)

@@ -27,7 +27,7 @@ from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.inspection import controller_manager, preemption
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
-from sharing_affinity.manifests import budgets, claim_templates, kinds, volumes, workloads
+from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kinds, volumes, workloads
 from sharing_affinity.manifests.claim_templates import TEMPLATE
 from sharing_affinity.manifests.documents import Document, InputError, read, warn
 from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
@@ -146,6 +146,8 @@ class _Loader:
         elif kind == TEMPLATE:
             unknown = [f"spec.{path}" for path in claim_templates.checked(raw).unsupported]
             simulation.templates[key] = raw
+        elif kind == names.NODE_GROUP_KIND and document.origin and not self._fits_schema(document):
+            return
         elif kind not in _NOT_FOR_THE_ENGINE:
             if problem := self._engine.observe(Applied(raw), EPOCH).problem:
                 raise problem
@@ -154,6 +156,18 @@ class _Loader:
                 unknown = view.unsupported
         for path in unknown:
             self._inventory.notes.add(document, path, _UNKNOWN_FIELD)
+
+    def _fits_schema(self, document: Document) -> bool:
+        """Check a node group as the API server would, and note its mistakes."""
+        inventory, valid = self._inventory, True
+        schema = crd_schema.schema_of(names.NODE_GROUP_PLURAL)
+        for path, problem in crd_schema.SchemaChecker().check(crd_schema.as_stored(document.raw), schema):
+            if problem.startswith(crd_schema.UNKNOWN_FIELD):
+                inventory.notes.add(document, path, problem)
+            else:
+                inventory.problems.append(document.describe(path, problem))
+                valid = False
+        return valid
 
     def _start(self, plan: workloads.Plan) -> list[Document]:
         """Make the objects of a plan. Its pods wait for their turn."""

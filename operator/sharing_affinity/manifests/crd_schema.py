@@ -7,6 +7,7 @@ transition rules (with `oldSelf`), because they need two versions of an object.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import cache
 from importlib import resources
 from pathlib import Path
 from typing import Any
@@ -27,10 +28,13 @@ _KINDS: dict[str, tuple[type, ...]] = {
     "integer": (int,),
 }
 
+UNKNOWN_FIELD = "unknown field"
+
 #: (JSON path, what is wrong)
 Finding = tuple[str, str]
 
 
+@cache
 def schema_of(plural: str) -> Mapping[str, Any]:
     """The openAPIV3Schema of one of our kinds."""
     file = f"{names.GROUP}_{plural}.yaml"
@@ -72,6 +76,8 @@ class SchemaChecker:
         elif kind == "integer":
             if checked < schema.get("minimum", value):
                 yield path, f"must be at least {schema['minimum']}"
+            if checked > schema.get("maximum", value):
+                yield path, f"must be at most {schema['maximum']}"
         elif kind == "array":
             yield from self._array(checked, schema, path)
         elif kind == "object":
@@ -101,18 +107,26 @@ class SchemaChecker:
                 if identity in seen:
                     yield f"{path}[{i}]", f"is there twice: {', '.join(keys)} {', '.join(identity)}"
                 seen.add(identity)
+            elif schema.get("x-kubernetes-list-type") == "set" and item in value[:i]:
+                yield f"{path}[{i}]", f"is there twice: {item}"
 
     def _object(self, value: dict[str, Any], schema: Mapping[str, Any], path: str) -> Iterator[Finding]:
         properties = schema.get("properties", {})
         prefix = f"{path}." if path else ""
+        if len(value) < schema.get("minProperties", 0):
+            yield path, f"must have at least {schema['minProperties']} entries"
+        if len(value) > schema.get("maxProperties", len(value)):
+            yield path, f"must have at most {schema['maxProperties']} entries, has {len(value)}"
         for name in schema.get("required", ()):
             if name not in value:
                 yield f"{prefix}{name}", "is required"
         for name, item in value.items():
             if name in properties:
                 yield from self.check(item, properties[name], f"{prefix}{name}")
+            elif "additionalProperties" in schema:
+                yield from self.check(item, schema["additionalProperties"], f"{prefix}{name}")
             elif properties:
-                yield f"{prefix}{name}", f"unknown field{suggestion(name, list(properties))}"
+                yield f"{prefix}{name}", f"{UNKNOWN_FIELD}{suggestion(name, list(properties))}"
 
     def _rules(self, value: Any, schema: Mapping[str, Any], path: str) -> Iterator[Finding]:
         for rule in schema.get("x-kubernetes-validations", ()):

@@ -26,7 +26,7 @@ _READ: Final = {
     "scheduling.k8s.io/v1beta1": "PodGroup",
     "storage.k8s.io/v1": "StorageClass CSINode CSIDriver CSIStorageCapacity VolumeAttachment",
     "resource.k8s.io/v1": "DeviceClass DeviceTaintRule ResourceSlice ResourceClaim ResourceClaimTemplate",
-    names.API_VERSION: f"{names.SLICE_KIND} {names.DRIVER_KIND}",
+    names.API_VERSION: f"{names.SLICE_KIND} {names.DRIVER_KIND} {names.NODE_GROUP_KIND}",
 }
 VERSIONS: Final = {kind: version for version, kinds in _READ.items() for kind in kinds.split()}
 """The kinds that are read, with their usual apiVersion."""

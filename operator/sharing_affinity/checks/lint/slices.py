@@ -28,7 +28,7 @@ from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, sche
 from sharing_affinity.manifests.documents import Document, version_problem
 from sharing_affinity.manifests.kinds import kubernetes_version
 
-KINDS = (names.SLICE_KIND, names.DRIVER_KIND, "ResourceSlice")
+KINDS = (names.SLICE_KIND, names.DRIVER_KIND, names.NODE_GROUP_KIND, "ResourceSlice")
 """At least one object has to be of these kinds."""
 
 
@@ -51,13 +51,14 @@ class LintFinding:
 def lint(
     documents: Sequence[Document], *, rule_fences: bool = False, version: KubernetesVersion | None = None
 ) -> list[LintFinding]:
-    """Find all problems of the slices among the documents. Other kinds are ignored."""
+    """Find all problems of slices, drivers and node groups. Other kinds are ignored."""
     version = version or kubernetes_version(documents, DEFAULT_VERSION)
     findings: list[LintFinding] = []
     environment, checker = extraction.environment(), SchemaChecker()
     schemas = {
         names.SLICE_KIND: schema_of(names.SLICE_PLURAL),
         names.DRIVER_KIND: schema_of(names.DRIVER_PLURAL),
+        names.NODE_GROUP_KIND: schema_of(names.NODE_GROUP_PLURAL),
     }
     metadata: list[tuple[Document, MetadataSlice]] = []
     slices: list[tuple[Document, ResourceSlice]] = []
@@ -73,6 +74,8 @@ def lint(
             if document.raw.get("apiVersion") != names.API_VERSION:
                 found.append(finding(document, "apiVersion", "schema", f"must be {names.API_VERSION}"))
             findings.extend(found)
+            if kind == names.NODE_GROUP_KIND:
+                continue
             try:
                 parse = parse_metadata_slice if kind == names.SLICE_KIND else parse_affinity_driver
                 parsed = parse(document.raw)
