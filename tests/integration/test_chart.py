@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 import yaml
-from harness import operator, webhook
+from harness import operator, placeholders, webhook
 from harness.rendered import Key, by_key
 
 from e2e import build, versions
@@ -307,7 +307,7 @@ def test_install_upgrade_uninstall(helm: str, home: None, own_control_plane: Clu
         return run(helm, command, "sharing-affinity", *flags, *cluster)
 
     own_control_plane.kubectl("delete", "-k", str(ROOT / "crds"))
-    notes = call("install", str(CHART), "--create-namespace")
+    notes = call("install", str(CHART), "--create-namespace", "--set=autoscaling.enabled=true")
     assert f"kubectl -n {chart.NAMESPACE} rollout status" in notes
     own_control_plane.request(
         "PATCH",
@@ -319,8 +319,15 @@ def test_install_upgrade_uninstall(helm: str, home: None, own_control_plane: Clu
     stored = wait_for("a slice", lambda: own_control_plane.request("POST", webhook.SLICES, new))
     assert "comment" not in commented(own_control_plane, stored)
 
+    placeholders.wait_guarded(own_control_plane)
+    group = own_control_plane.request("POST", placeholders.GROUPS, placeholders.node_group())
+    for pod in placeholders.pods_of(group):
+        own_control_plane.request("POST", placeholders.PODS, pod)
+
     gate = "operator.featureGates.DRASharingAffinity=false"
-    call("upgrade", str(next_chart(tmp_path)), "--set", "operator.replicas=1", "--set", gate)
+    call(
+        "upgrade", str(next_chart(tmp_path)), "--reuse-values", "--set", "operator.replicas=1", "--set", gate
+    )
     path = f"/apis/apps/v1/namespaces/{chart.NAMESPACE}/deployments/sharing-affinity-operator"
     deployment = own_control_plane.request("GET", path)
     assert deployment["spec"]["replicas"] == 1
@@ -330,7 +337,14 @@ def test_install_upgrade_uninstall(helm: str, home: None, own_control_plane: Clu
     assert own_control_plane.request("GET", webhook.SECRET)["data"] == {"ca.crt": "eA=="}
     wait_for("the new field", lambda: "comment" in commented(own_control_plane, stored))
 
+    assert len(own_control_plane.request("GET", placeholders.PODS)["items"]) == 2
+
     call("uninstall")
+    # The group stays with its definition, but a keep pod without an operator would keep its node for ever.
+    wait_for(
+        "the placeholders to go", lambda: not own_control_plane.request("GET", placeholders.PODS)["items"]
+    )
+    assert len(own_control_plane.request("GET", placeholders.GROUPS)["items"]) == 1
     with pytest.raises(ApiError, match="404"):
         own_control_plane.request("GET", path)
     # Slices would go with their definition.

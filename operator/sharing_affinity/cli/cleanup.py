@@ -22,8 +22,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "cleanup",
         help="remove what an uninstalled operator left behind",
         description="List what an uninstalled operator left behind: records on claims, unused allocations, "
-        "conditions, pool views, DeviceTaintRules, a ConfigMap, the Lease. With --yes, remove it. "
-        "Allocations in use stay. Cordons of devices are listed, and stay.",
+        "conditions, pause pods, pool views, DeviceTaintRules, a ConfigMap, the Lease. With --yes, remove "
+        "it. Allocations in use stay. Cordons of devices are listed, and stay.",
         epilog="Exit code: 0 if nothing is left, 1 if something is, or if an operator still runs.",
     )
     add = parser.add_argument

@@ -1,8 +1,9 @@
 """Removes what the operator has written into a cluster, after the operator was uninstalled.
 
 Nothing here blocks a deletion: the finalizer on allocated claims belongs to Kubernetes. But allocations
-without a pod would hold their devices, outdated conditions would stay on pods, and taint rules would keep
-devices from all pods. `find` lists these objects, and `Remover` removes them. Objects of drivers stay.
+without a pod would hold their devices, outdated conditions would stay on pods, taint rules would keep devices
+from all pods, and placeholders would keep their nodes for ever. `find` lists these objects, and `Remover`
+removes them. Objects of drivers stay.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from enum import StrEnum
 from random import Random
 from typing import Any
 
-from sharing_affinity.api import marks, names, reasons
+from sharing_affinity.api import marks, names, placeholders, reasons
 from sharing_affinity.api.cordons import DeviceName, cordoned_device
 from sharing_affinity.api.record import decode, matches
 from sharing_affinity.api.taints import parse_taint_rule
@@ -33,6 +34,7 @@ from sharing_affinity.runtime.kube.kinds import (
     DRIVERS,
     LEASES,
     METADATA,
+    NODE_GROUPS,
     PODS,
     POOL_VIEWS,
     SLICES,
@@ -59,6 +61,7 @@ class Action(StrEnum):
     UNMARK = "remove the mark that was set to wake the pod"
     DELETE = "delete"
     OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
+    DISMISS = "delete the placeholder: the autoscaler no longer keeps or adds a node for it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +136,9 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
         _leftover(s, Action.CONDITIONS) for s in objects["SharingAffinitySlice"] if any(_ours_on_slice(s))
     ]
     found += [_leftover(d, Action.CONDITIONS) for d in objects[DRIVERS.kind] if d.get("status")]
+    found += [_leftover(pod, Action.DISMISS) for pod in objects["Pod"] if _is_placeholder(pod)]
+    groups = await snapshot.look(client, [NODE_GROUPS], "")  # a role for an earlier version lacks them
+    found += [_leftover(group, Action.CONDITIONS) for group in groups.objects if group.get("status")]
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
     found += [_leftover(rule, Action.OPEN) for rule in objects["DeviceTaintRule"] if _fences(rule)]
     for kind, name in ((CONFIG_MAPS, policy_parameter.NAME), (LEASES, LEASE)):
@@ -215,8 +221,8 @@ class Remover:
             case Action.CONDITIONS:
                 await self._take_conditions_off(leftover)
                 return ""
-            case Action.DELETE | Action.OPEN:
-                kinds = {kind.kind: kind for kind in (POOL_VIEWS, TAINT_RULES, CONFIG_MAPS, LEASES)}
+            case Action.DELETE | Action.OPEN | Action.DISMISS:
+                kinds = {kind.kind: kind for kind in (POOL_VIEWS, TAINT_RULES, CONFIG_MAPS, LEASES, PODS)}
                 kind = dataclasses.replace(kinds[leftover.kind], group_version=leftover.raw["apiVersion"])
                 path = kind.item(leftover.namespace, leftover.name)
                 await self._pacer.wait()
@@ -236,9 +242,11 @@ class Remover:
             path = PODS.item(meta["namespace"], meta["name"], "status")
             await self._client.request("PATCH", path, body=body, content_type=STRATEGIC_PATCH)
             return
-        if leftover.kind == DRIVERS.kind:
+        if leftover.kind in (DRIVERS.kind, NODE_GROUPS.kind):
             cleared = {"metadata": {"uid": meta["uid"]}, "status": None}
-            path = DRIVERS.item("", meta["name"], "status")
+            path = (DRIVERS if leftover.kind == DRIVERS.kind else NODE_GROUPS).item(
+                "", meta["name"], "status"
+            )
             await self._client.request("PATCH", path, body=cleared, content_type=MERGE_PATCH)
             return
         ours = set(_ours_on_slice(leftover.raw))
@@ -287,6 +295,12 @@ def _used_claims(pods: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, str]]
     kubelet may still use the claim."""
     for pod in pods:
         yield from ((pod["metadata"]["namespace"], name) for name in claim_names(pod))
+
+
+def _is_placeholder(pod: Mapping[str, Any]) -> bool:
+    """Not by its owner, which is gone after `kubectl delete --cascade=orphan`."""
+    labelled = placeholders.ROLE_LABEL in (pod["metadata"].get("labels") or {})
+    return labelled and pod["spec"].get("priorityClassName") == placeholders.PRIORITY_CLASS
 
 
 def _ours_on_pod(pod: Mapping[str, Any]) -> Iterator[str]:
