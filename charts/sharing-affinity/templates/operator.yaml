@@ -206,6 +206,34 @@ rules:
   - validatingwebhookconfigurations
   verbs:
   - get
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - list
+- apiGroups:
+  - karpenter.sh
+  resources:
+  - nodepools
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resourceNames:
+  - cluster-autoscaler-status
+  resources:
+  - configmaps
+  verbs:
+  - get
+- apiGroups:
+  - scheduling.k8s.io
+  resourceNames:
+  - sharing-affinity-placeholder
+  resources:
+  - priorityclasses
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -90,6 +90,21 @@ rules:
     resources: [validatingwebhookconfigurations]
     resourceNames: [sharing-affinity]
     verbs: [get]
+  # Which autoscaler runs, with which settings, and whether pause pods can be created.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list]
+  - apiGroups: [karpenter.sh]
+    resources: [nodepools]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cluster-autoscaler-status]
+    verbs: [get]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    resourceNames: [sharing-affinity-placeholder]
+    verbs: [get]
 ---
 # For `drain` and `uncordon`. It is no part of sharing-affinity-admin, because it can end any pod: whoever may create a
 # DeviceTaintRule may also create one with the effect NoExecute, which ignores PodDisruptionBudgets.

@@ -33,7 +33,7 @@ async def check(
 ) -> list[Finding]:
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
-    from sharing_affinity.checks.doctor import drivers, installation
+    from sharing_affinity.checks.doctor import autoscaling, drivers, installation
     from sharing_affinity.engine import Options
     from sharing_affinity.inspection import leadership
 
@@ -47,6 +47,7 @@ async def check(
         findings.append(await _rights(client, driver, account))
     options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("drivers", drivers.drivers(client, driver, options))
+    findings += await autoscaling.check(client, driver, options)
     return findings + await seen("runtime", runtimes(client))
 
 

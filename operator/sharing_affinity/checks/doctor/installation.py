@@ -19,9 +19,12 @@ from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, POLICIES, Kind
 from sharing_affinity.runtime.leader.leader_report import Leader
 
+BINDINGS: Final = Kind(
+    "ValidatingAdmissionPolicyBinding", POLICIES.group_version, "validatingadmissionpolicybindings"
+)
 _ADMISSION: Final = (
     POLICIES,
-    Kind("ValidatingAdmissionPolicyBinding", POLICIES.group_version, "validatingadmissionpolicybindings"),
+    BINDINGS,
     Kind("MutatingAdmissionPolicy", POLICIES.group_version, "mutatingadmissionpolicies"),
     Kind("MutatingAdmissionPolicyBinding", POLICIES.group_version, "mutatingadmissionpolicybindings"),
 )

@@ -1,0 +1,202 @@
+"""What `doctor` says about autoscalers and node groups."""
+
+import pytest
+from harness import objects as o
+from harness.placeholders import deployment, node_group
+
+from sharing_affinity.checks.doctor import autoscalers, node_groups, scaling
+from sharing_affinity.engine import Applied, Engine, Options
+
+NICS = {"karpenter.sh/nodepool": "nics"}
+KARPENTER = deployment("public.ecr.aws/karpenter/controller:1.14.1")
+SIMULATING = deployment("public.ecr.aws/karpenter/controller:1.14.1", args=["--ignore-dra-requests=false"])
+CLUSTER_AUTOSCALER = deployment("registry.k8s.io/autoscaling/cluster-autoscaler:v1.37.0")
+TAINTED = [o.device_slice(), o.metadata_slice()]
+BARE = [o.device(fence=False)]
+COUNTED = [o.device_slice(BARE, count=2), o.metadata_slice()]
+RULED = [o.device_slice(BARE), o.affinity_driver(), o.fence_rule()]
+
+
+def pool(name="nics", **spec):
+    return {"metadata": {"name": name}, "spec": spec}
+
+
+NODE_POOL = pool()
+
+
+def group(name="nics", reason="Active", generation=1, **spec):
+    raw = node_group(name, **{"nodeSelector": NICS, **spec})
+    ready = {"type": "Ready", "status": str(reason == "Active"), "reason": reason, "message": "because"}
+    status = {"observedGeneration": 1, "conditions": [ready]}
+    return {**raw, "metadata": {"name": name, "generation": generation}, "status": status}
+
+
+def judged(node, published, program, *groups, node_pools=()):
+    engine = Engine(Options())
+    for raw in published:
+        assert engine.observe(Applied(raw)).problem is None
+    found = autoscalers.detect([node], node_pools, [program] if program else [], has_status=False)
+    findings = scaling.check(found, [node], engine.published()[1], list(node_groups.working(groups)))
+    return {finding.found: finding.verdict for finding in findings}
+
+
+def verdict(findings, words):
+    return next((verdict for found, verdict in findings.items() if words in found), None)
+
+
+@pytest.mark.parametrize(
+    ("container", "expected"),
+    [
+        ({}, False),
+        ({"args": ["-ignore-dra-requests=false"]}, True),
+        ({"command": ["/controller", "--ignore-dra-requests=false"]}, True),
+        ({"args": ["--ignore-dra-requests=false", "--ignore-dra-requests"]}, False),
+        ({"args": ["--ignore-dra-requests=$(DRA)"]}, None),
+        ({"env": [{"name": "IGNORE_DRA_REQUESTS", "value": "False"}]}, True),
+        ({"env": [{"name": "IGNORE_DRA_REQUESTS", "value": "no"}]}, False),
+        (
+            {"env": [{"name": "IGNORE_DRA_REQUESTS", "value": "0"}], "args": ["--ignore-dra-requests=true"]},
+            False,
+        ),
+        ({"env": [{"name": "IGNORE_DRA_REQUESTS", "valueFrom": {}}]}, None),
+        ({"envFrom": [{"configMapRef": {"name": "settings"}}]}, None),
+    ],
+)
+def test_karpenters_setting(container, expected):
+    program = deployment("mirror.example.com/karpenter/controller@sha256:1", **container)
+    assert autoscalers.detect([], [], [program], False).simulates_claims is expected
+
+
+@pytest.mark.parametrize(
+    ("program", "expected"),
+    [
+        (CLUSTER_AUTOSCALER, {"ClusterAutoscaler"}),
+        (deployment("example.com:5000/ca@sha256:1", command=["./cluster-autoscaler"]), {"ClusterAutoscaler"}),
+        (deployment("kwok", env=[{"name": "KARPENTER_SERVICE", "value": "k"}]), {"Karpenter"}),
+        (deployment("registry.k8s.io/cpa/cluster-proportional-autoscaler:v1"), set()),
+        ({"spec": {**CLUSTER_AUTOSCALER["spec"], "replicas": 0}}, set()),
+    ],
+)
+def test_autoscalers_are_found_by_their_deployments(program, expected):
+    assert autoscalers.detect([], [], [program], False).found == expected
+
+
+@pytest.mark.parametrize(
+    ("program", "node_pool", "strands"),
+    [
+        (KARPENTER, pool(), None),
+        (SIMULATING, pool(), "wrong"),
+        (SIMULATING, pool(disruption={"consolidationPolicy": "Balanced"}), "wrong"),
+        (SIMULATING, pool(disruption={"consolidationPolicy": "WhenEmpty"}), None),
+        (SIMULATING, pool(disruption={"consolidateAfter": "Never"}), None),
+        (SIMULATING, None, "unknown"),
+        (None, pool(), "unknown"),
+        (None, pool(disruption={"consolidationPolicy": "WhenEmpty"}), None),
+    ],
+)
+def test_karpenter_without_a_group(program, node_pool, strands):
+    findings = judged(o.node(labels=NICS), TAINTED, program, node_pools=node_pool and [node_pool])
+    assert verdict(findings, "remove node node-a and strand") == strands
+    assert verdict(findings, "Karpenter adds no node") == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("stored", "protects"),
+    [
+        (group(), True),
+        (group(reason="Paused"), True),
+        (group(reason="NotPermitted"), False),
+        (group(generation=2), False),
+        (group(nodeSelector={**NICS, "zone": "b"}), False),
+    ],
+    ids=["ready", "paused", "not permitted", "changed", "other nodes"],
+)
+def test_only_a_working_group_protects(stored, protects):
+    findings = judged(o.node(labels=NICS), TAINTED, SIMULATING, stored, node_pools=[pool()])
+    assert set(findings.values()) == ({"ok"} if protects else {"wrong", "unknown"})
+
+
+@pytest.mark.parametrize(
+    ("published", "covered", "problem"),
+    [
+        (TAINTED, False, None),
+        ([*TAINTED, o.fence_rule()], False, None),
+        (RULED, False, "ignores DeviceTaintRules"),
+        (RULED, True, None),
+        (COUNTED, False, "even when empty"),
+        (COUNTED, True, "even when empty"),
+        ([o.device_slice(count=2), o.metadata_slice(count=3)], False, None),
+    ],
+    ids=["taint", "taint and rule", "rule", "rule, group", "count", "count, group", "a slice is late"],
+)
+def test_the_fences_with_cluster_autoscaler(published, covered, problem):
+    groups = [group(autoscaler="ClusterAutoscaler", nodeSelector={"pool": "nics"})] * covered
+    findings = judged(o.node(labels={"pool": "nics"}), published, CLUSTER_AUTOSCALER, *groups)
+    wrong = [found for found, verdict in findings.items() if verdict == "wrong"]
+    assert [problem in found for found in wrong] == [True] * bool(problem)
+    assert verdict(findings, "Cluster Autoscaler adds no node") == (None if covered else "unknown")
+
+
+def test_nodes_that_no_autoscaler_removes():
+    assert set(judged(o.node(), RULED, SIMULATING, node_pools=[pool()]).values()) == {"ok"}
+    static = judged(o.node(labels=NICS), TAINTED, SIMULATING, node_pools=[pool(replicas=2)])
+    assert set(static.values()) == {"ok"}
+    kept = o.node()
+    kept["metadata"]["annotations"] = {"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"}
+    assert "wrong" not in judged(kept, RULED, CLUSTER_AUTOSCALER).values()
+
+
+def test_before_the_first_shared_device():
+    ordinary = [o.device_slice(BARE)]
+    assert (
+        verdict(judged(o.node(labels=NICS), ordinary, SIMULATING), "will not add the first node") == "unknown"
+    )
+    assert set(judged(o.node(labels=NICS), ordinary, SIMULATING, group()).values()) == {"ok"}
+
+
+def checked(*groups, nodes=(), node_pools=(NODE_POOL,), classes=("nic.example.com",)):
+    found = autoscalers.detect(nodes, node_pools, [], has_status=False)
+    return {f.found: f.verdict for f in node_groups.check(groups, classes, nodes, found)}
+
+
+PLAIN = {"nodeSelector": {"pool": "nics"}}
+
+
+@pytest.mark.parametrize(
+    ("stored", "cluster", "words", "expected"),
+    [
+        (group(), {}, "nics is ready", "ok"),
+        (group(), {"classes": None, "node_pools": None, "nodes": [o.node(labels=NICS)]}, "is ready", "ok"),
+        (group(reason="Paused"), {}, "is not ready: because", "wrong"),
+        (group(generation=2), {}, "has no status", "wrong"),
+        (group(deviceClassNames=["nics.example.com"]), {}, 'did you mean "nic.example.com"', "wrong"),
+        (
+            group(),
+            {"node_pools": [pool("nic")]},
+            'NodePool nics, which does not exist; did you mean "nic"',
+            "wrong",
+        ),
+        (group(autoscaler="ClusterAutoscaler"), {}, "selects nodes of Karpenter", "wrong"),
+        (group(**PLAIN), {"node_pools": []}, "no NodePool exists", "wrong"),
+        (
+            group(**PLAIN),
+            {"nodes": [o.node(labels={"pool": "nics"})]},
+            "manages none of its nodes",
+            "unknown",
+        ),
+        (group(autoscaler="ClusterAutoscaler", **PLAIN), {}, "which was not found", "unknown"),
+        (group(autoscaler="OfTheFuture"), {}, "OfTheFuture", "unknown"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_a_group(stored, cluster, words, expected):
+    findings = checked(stored, **cluster)
+    assert (len(findings), verdict(findings, words)) == (1, expected)
+
+
+def test_groups_that_overlap():
+    zone, both = group("zone", nodeSelector={"zone": "b"}), o.node(labels={**NICS, "zone": "b"})
+    assert verdict(checked(group(), zone), "overlap") is None
+    assert verdict(checked(group(), zone, nodes=[both]), "each counts and keeps node node-a") == "wrong"
+    part = group("part", nodeSelector={**NICS, "zone": "b"})
+    assert verdict(checked(part, group()), "each counts and keeps the nodes of part") == "wrong"
