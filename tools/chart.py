@@ -147,6 +147,11 @@ def _template(document: Json) -> str:
             enabled = f'and {priority} (dig "enabled" true (.Values.resourceQuota | default dict))'
             (scope,) = document["spec"]["scopeSelector"]["matchExpressions"]
             scope["values"] = [expressions.scalar(f"quote {priority}")]
+        case "PrometheusRule":
+            for rule in (rule for group in document["spec"]["groups"] for rule in group["rules"]):
+                if path := rule.get("annotations", {}).get("runbook_url"):
+                    link = f'print (.Values.monitoring.docsUrl | default "") "{path}" | quote'
+                    rule["annotations"]["runbook_url"] = expressions.scalar(link)
         case "ValidatingAdmissionPolicy":
             for variable in document["spec"].get("variables", ()):
                 if variable["name"] == "exemptNamespaces":

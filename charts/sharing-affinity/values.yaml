@@ -107,3 +107,5 @@ resourceQuota:
 # ServiceMonitor, PrometheusRule and the Grafana dashboard; needs the Prometheus operator's definitions.
 monitoring:
   enabled: false
+  # The address of the folder with docs/, with a slash at the end. Alerts link their runbooks below it.
+  docsUrl: ""
