@@ -37,6 +37,7 @@ def _parser() -> argparse.ArgumentParser:
     building.add_argument(
         "--tools", action="store_true", help="helm and Prometheus as well: chart, alerts, dashboard"
     )
+    building.add_argument("--karpenter", action="store_true", help="Karpenter as well, for long tests")
     building.set_defaults(run=_build)
     starting = commands.add_parser("up", help="start a cluster")
     _common(starting)
@@ -79,6 +80,8 @@ def _build(args: argparse.Namespace) -> int:
         components += versions.for_nodes(minors[0])
     if args.tools:
         components += versions.TOOLS
+    if args.karpenter:
+        components.append(versions.KARPENTER)
     for folder in dict.fromkeys(build.ensure(*components)):
         print(folder)
     return 0

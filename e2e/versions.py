@@ -90,6 +90,8 @@ PROMETHEUS = Component("prometheus", GO_MODULES / "prometheus", "0.313.1", tags=
 # What a release is pushed with, and the registry and plugin manager that its test installs from.
 RELEASE = Component("release", GO_MODULES / "release", "0.22.1")
 TOOLS = (HELM, PROMETHEUS, RELEASE)
+# Karpenter with its kwok provider, which makes Node objects instead of machines. Only long tests need it.
+KARPENTER = Component("karpenter", GO_MODULES / "karpenter", "1.14.1", rename=(("kwok", "karpenter"),))
 KIND = Component("kind", GO_MODULES / "kind", "0.33.0")
 # The release's binaries for Linux and their SHA-256; its node images. The release has no image of the patch
 # versions above, and none of 1.38.

@@ -26,7 +26,7 @@ def prepare(stages: set[str]) -> None:
     if "integration" in stages:
         build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
     if "long" in stages:
-        build.ensure(versions.kubernetes(versions.NEWEST_MINOR))
+        build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER)
     if local_nodes or "integration" in stages:
         helm.program()
     if "faults" in stages:

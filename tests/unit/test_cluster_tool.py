@@ -191,7 +191,7 @@ def test_only_kubernetes_1_38_needs_a_second_go(monkeypatch, tmp_path):
     }
 
 
-def test_the_stages_of_ci_build_nothing_of_kubernetes_1_38(monkeypatch):
+def test_the_stages_of_ci_build_neither_kubernetes_1_38_nor_karpenter(monkeypatch):
     built = []
     monkeypatch.setattr(build, "ensure", lambda *components: built.extend(components) or [])
     monkeypatch.setattr(subprocess, "run", lambda command, check: main(command[3:]))
@@ -203,6 +203,9 @@ def test_the_stages_of_ci_build_nothing_of_kubernetes_1_38(monkeypatch):
     programs.prepare({"differential", "integration", "faults"})
     assert {"kubernetes-1.36", "kubernetes-1.37", "oracle", "cni"} <= {one.name for one in built}
     assert max(versions.go_needed(one.module) for one in built) < (1, 27)
+    assert versions.KARPENTER not in built
+    programs.prepare({"long"})
+    assert versions.KARPENTER in built
 
 
 def test_unknown_kubernetes_names_the_known() -> None:
