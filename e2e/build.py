@@ -61,6 +61,13 @@ def ensure(*components: Component) -> list[Path]:
     return [output_dir(component) for component in components]
 
 
+def source_dir(component: Component, module: str) -> Path:
+    """The folder of a Go module that the component pins. A missing module is downloaded."""
+    go = toolchain.find_go(component.module)
+    command = [str(go), "mod", "download", "-json", module]
+    return Path(json.loads(_output(command, component.module, toolchain.environment(go)))["Dir"])
+
+
 @contextmanager
 def _assembled(component: Component) -> Iterator[Component]:
     """Copy sources whose imports have moved into one folder with their pins, and correct the imports."""

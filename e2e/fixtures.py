@@ -19,6 +19,7 @@ import pytest
 
 from e2e import backends, diagnosis, interrupts, local, paths
 from e2e.cluster import Cluster
+from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import ApiError, ClusterError
 from e2e.images import archives
 from e2e.options import Options
@@ -102,6 +103,17 @@ def control_plane_with_groups(request: pytest.FixtureRequest) -> Iterator[Cluste
         runtime_config="scheduling.k8s.io/v1beta1=true",
     )
     yield from _started(request, options)
+
+
+@pytest.fixture(scope="module")
+def control_plane_with_apps(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """Like `control_plane`, with ReplicaSets, DaemonSets and the removal of a deleted node's pods, for the
+    tests of one module; never an attached cluster."""
+    more = ("replicaset-controller", "daemonset-controller", "pod-garbage-collector-controller")
+    options = Options(name=f"pytest-apps-{os.getpid()}", nodes=0, controllers=(*FEW_CONTROLLERS, *more))
+    for cluster in _started(request, options):
+        cluster.restart("controller-manager")  # its garbage collector looks for new kinds only every 30 s
+        yield cluster
 
 
 @pytest.fixture(scope="session")
