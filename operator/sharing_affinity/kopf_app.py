@@ -2,7 +2,7 @@
 
 kopf owns the process: signals, start, end, login, and the admission server of the webhook. The operator's
 watches are in `runtime`, because kopf's watches lose deletions during a relist and end the process on errors
-that a controller has to survive. Both share one event loop. `DriverHandlers` runs a second kopf in a thread.
+that a controller has to survive. Both share one event loop. Each `Handlers` runs another kopf in a thread.
 
 The runtime starts in kopf's startup activity and stops in its cleanup. If a task of the runtime fails, the
 process ends, because a restart is simpler than an operator that works in part.
@@ -16,6 +16,7 @@ import datetime
 import itertools
 import logging
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
@@ -26,10 +27,11 @@ import structlog
 from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.driver_handlers import make_registry as make_driver_registry
 from sharing_affinity.engine import Engine
+from sharing_affinity.node_group_handlers import make_registry as make_node_group_registry
 from sharing_affinity.runtime.kube.client import AccessError, Client
 from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, TAINT_RULES
+from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, TAINT_RULES, Kind
 from sharing_affinity.runtime.kube.login import Credentials, Login
 from sharing_affinity.runtime.preflight import UnfitServerError
 from sharing_affinity.runtime.replica import Replica
@@ -56,7 +58,7 @@ class _Run:
         self.stop = asyncio.Event()
         self.replica: Replica | None = None
         self.sessions: Sessions | None = None
-        self.handlers: DriverHandlers | None = None
+        self.handlers: tuple[Handlers, ...] = ()
         self.error: BaseException | None = None
 
 
@@ -77,8 +79,9 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
             run.stop.set()
             raise kopf.PermanentError(str(error)) from error
         run.replica.failed.add_done_callback(failed)
-        run.handlers = DriverHandlers(run.replica)
-        run.handlers.start()
+        run.handlers = (DriverHandlers(run.replica), NodeGroupHandlers(run.replica))
+        for handlers in run.handlers:
+            handlers.start()
 
     def failed(future: asyncio.Future[None]) -> None:
         run.error = future.exception()
@@ -86,8 +89,8 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
 
     @kopf.on.cleanup(registry=registry)
     async def cleanup(**_: Any) -> None:
-        if run.handlers is not None:
-            run.handlers.stop()
+        for handlers in run.handlers:
+            handlers.stop()
         if run.replica is not None:
             await run.replica.stop()
         # Otherwise kopf would wait for its own task, which waits for this flag.
@@ -100,16 +103,15 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
     return registry
 
 
-class DriverHandlers:
-    """kopf's handlers of SharingAffinityDrivers, while this replica leads, and there are such objects and
-    DeviceTaintRules to write.
+class Handlers(ABC):
+    """kopf's handlers of one kind of objects, while this replica leads and there are such objects.
 
     What kopf exits on is no reason to stop allocating, and on its exit it cancels all younger tasks of its
     event loop. So it has a thread with a loop of its own, and is started again.
     """
 
-    def __init__(self, replica: Replica) -> None:
-        self._replica, self._loop = replica, asyncio.get_running_loop()
+    def __init__(self, replica: Replica, kind: Kind) -> None:
+        self._replica, self._kind, self._loop = replica, kind, asyncio.get_running_loop()
         self._stopping = threading.Event()
         # Nothing waits for it at the end: each of its writes may happen or not.
         self._thread = threading.Thread(target=lambda: asyncio.run(self._run()), name="handlers", daemon=True)
@@ -123,19 +125,25 @@ class DriverHandlers:
 
     def _wanted(self) -> bool:
         here = not self._stopping.is_set() and self._replica.elector.leading
-        return here and len(self._replica.feed(DRIVERS).known) > 0 and self._replica.rules_fence()
+        return here and len(self._replica.feed(self._kind).known) > 0
+
+    @abstractmethod
+    async def _handle(self, login: Login) -> None:
+        """Call `_operate` with the handlers."""
 
     async def _run(self) -> None:
         while not self._stopping.is_set():
             if self._wanted():
                 try:
-                    await self._handle()
+                    await self._handle(
+                        Login(self._replica.settings.kubeconfig, self._replica.settings.context)
+                    )
                 except Exception as error:
-                    log.warning("handlers of SharingAffinityDrivers start again", problem=str(error))
+                    log.warning(f"handlers of {self._kind.kind}s start again", problem=str(error))
                     await asyncio.sleep(5.0)
             await asyncio.sleep(LOOK)
 
-    async def _handle(self) -> None:
+    async def _operate(self, registry: kopf.OperatorRegistry, login: Login) -> None:
         """Run kopf until the handlers are not wanted any more, or kopf exits."""
         stop = asyncio.Event()
 
@@ -144,34 +152,58 @@ class DriverHandlers:
                 await asyncio.sleep(LOOK)
             stop.set()
 
-        login = Login(self._replica.settings.kubeconfig, self._replica.settings.context)
         settings = kopf.OperatorSettings()
         configure(settings)
         settings.process.ultimate_exiting_timeout = None
         # It warns that signals are ignored in this thread, as they should be.
         logging.getLogger("kopf._core.reactor.running").setLevel(logging.ERROR)
         sessions = Sessions(login)
-        beside = [asyncio.create_task(look())]
+
+        @kopf.on.login(registry=registry)
+        async def log_in(**_: Any) -> kopf.AiohttpSession:
+            return await sessions.open()
+
+        looking = asyncio.create_task(look())
         try:
-            async with Client(login) as client:
-                fences = Fences(client, self._ask, self._wanted, self._replica.feed(TAINT_RULES).kind)
-                registry = make_driver_registry(fences)
-
-                @kopf.on.login(registry=registry)
-                async def log_in(**_: Any) -> kopf.AiohttpSession:
-                    return await sessions.open()
-
-                beside.append(asyncio.create_task(fences.others.run()))
-                await kopf.operator(
-                    registry=registry, settings=settings, clusterwide=True, standalone=True, stop_flag=stop
-                )
+            await kopf.operator(
+                registry=registry, settings=settings, clusterwide=True, standalone=True, stop_flag=stop
+            )
         finally:
-            for task in beside:
-                task.cancel()
+            looking.cancel()
+
+
+class DriverHandlers(Handlers):
+    """They run only if there are DeviceTaintRules to write."""
+
+    def __init__(self, replica: Replica) -> None:
+        super().__init__(replica, DRIVERS)
+
+    def _wanted(self) -> bool:
+        return super()._wanted() and self._replica.rules_fence()
+
+    async def _handle(self, login: Login) -> None:
+        async with Client(login) as client:
+            fences = Fences(client, self._ask, self._wanted, self._replica.feed(TAINT_RULES).kind)
+            others = asyncio.create_task(fences.others.run())
+            try:
+                await self._operate(make_driver_registry(fences), login)
+            finally:
+                others.cancel()
 
     async def _ask(self, question: Callable[[Engine], Any]) -> Any:
         asked = asyncio.run_coroutine_threadsafe(self._replica.controller.ask(question), self._loop)
         return await asyncio.wrap_future(asked)
+
+
+class NodeGroupHandlers(Handlers):
+    def __init__(self, replica: Replica) -> None:
+        super().__init__(replica, NODE_GROUPS)
+
+    async def _handle(self, login: Login) -> None:
+        def follow(name: str, uid: str) -> None:
+            self._loop.call_soon_threadsafe(self._replica.node_groups.follow, name, uid)
+
+        await self._operate(make_node_group_registry(follow), login)
 
 
 class Sessions:

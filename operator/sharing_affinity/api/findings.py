@@ -128,6 +128,12 @@ class Cause(Enum):
         "check that the driver runs (`kubectl get resourceslices`), and the selectors of the DeviceClass",
         Actor.DRIVER,
     )
+    NO_GROUP_DEVICE = (
+        "no node has a matching device of DeviceClass {device_class}",
+        "wait until node group {group} gets a node; if none comes, see `kubectl describe sang {group}`, and "
+        "check the claim's selectors",
+        Actor.NOBODY,
+    )
     NO_DEVICES = (
         "driver {driver} publishes no devices (pool {pool}: {problem})",
         "check that the driver's pods run on the nodes",

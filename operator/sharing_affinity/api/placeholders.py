@@ -100,11 +100,8 @@ class Placeholders:
                 "terminationGracePeriodSeconds": 0,
                 "automountServiceAccountToken": False,
                 "enableServiceLinks": False,
-                "securityContext": {
-                    "runAsNonRoot": True,
-                    "runAsUser": 65535,
-                    "seccompProfile": {"type": "RuntimeDefault"},
-                },
+                # The image names the user. OpenShift would refuse a number here.
+                "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
                 **placement,
             },
         }

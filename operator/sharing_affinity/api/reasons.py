@@ -23,7 +23,10 @@ USABLE: Final = "Usable"
 FENCED: Final = "Fenced"
 """Condition of a SharingAffinityDriver: kube-scheduler does not allocate its devices."""
 READY: Final = "Ready"
-"""Condition of a SharingAffinityDriver: the operator allocates from all its pools."""
+"""Condition of a SharingAffinityDriver: the operator allocates from all its pools. Of a
+SharingAffinityNodeGroup: the operator keeps its nodes and asks for more."""
+LIMITED: Final = "Limited"
+"""Condition of a SharingAffinityNodeGroup: waiting pods need more nodes than its maximum."""
 KEYS_CONSISTENT: Final = "KeysConsistent"
 """Condition of a SharingAffinityDriver: no device has holders with different keys."""
 OVERRIDDEN: Final = "Overridden"
@@ -131,6 +134,20 @@ class DriverReason(StrEnum):
     NOT_CHECKED = "NotChecked"
 
 
+class GroupReason(StrEnum):
+    """Reasons of the conditions and Events of a SharingAffinityNodeGroup."""
+
+    ACTIVE = "Active"
+    NOT_PERMITTED = "NotPermitted"
+    PAUSED = "Paused"
+    REFUSED = "PlaceholderRefused"
+    UNSUPPORTED = "Unsupported"
+    AT_MAXIMUM = "MaxNodesReached"
+    BELOW_MAXIMUM = "BelowMaxNodes"
+    REQUESTED = "NodesRequested"
+    PAUSE_BEGUN = "NodeGroupPaused"
+
+
 POD_CONDITION_REASONS: Final = (
     Reason.NO_NODE,
     Reason.SLICE_ERROR,
@@ -147,6 +164,8 @@ EVENT_REASONS: Final = (
     NoticeReason.EVICTED,
     NoticeReason.EVICTION_REFUSED,
     NoticeReason.REOPENED,
+    GroupReason.REQUESTED,
+    GroupReason.PAUSE_BEGUN,
 )
 SLICE_CONDITIONS: Final = (ACCEPTED, JOINED, EXTRACTORS_HEALTHY)
 """The operator's conditions of a SharingAffinitySlice. Others belong to the driver."""
@@ -165,7 +184,12 @@ CONDITION_REASONS: Final = {
         SliceReason.TOO_EXPENSIVE,
         ExtractorReason.EVALUATION_FAILED,
         *PoolState,
+        GroupReason.ACTIVE,
+        GroupReason.NOT_PERMITTED,
+        GroupReason.PAUSED,
+        GroupReason.REFUSED,
     ),
+    LIMITED: (GroupReason.AT_MAXIMUM, GroupReason.BELOW_MAXIMUM),
     KEYS_CONSISTENT: (DriverReason.EQUAL_KEYS, NoticeReason.MIXED_KEYS),
     OVERRIDDEN: (DriverReason.OWN_EXTRACTORS,),
     OTHERS_AFFECTED: (

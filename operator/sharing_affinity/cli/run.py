@@ -118,6 +118,20 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _preemption.add_mode(group)
     _preemption.add_times(group)
 
+    add = parser.add_argument_group("node groups").add_argument
+    add(
+        "--placeholder-namespace",
+        metavar="NAME",
+        default="sharing-affinity-placeholders",
+        help="namespace of the pause pods that keep nodes and ask for them" + _DEFAULT,
+    )
+    add(
+        "--placeholder-image",
+        metavar="IMAGE",
+        default="registry.k8s.io/pause:3.10",
+        help="image of these pods" + _DEFAULT,
+    )
+
 
 def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
     """Add the flags of both operator and webhook. ``kept`` are their objects in the namespace."""
@@ -179,6 +193,7 @@ def address(text: str) -> str:
 def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
     from sharing_affinity.api.gates import parse_gates
+    from sharing_affinity.api.placeholders import Placeholders
     from sharing_affinity.cli import _preemption
     from sharing_affinity.cli._arguments import scoring_options
     from sharing_affinity.engine import Options
@@ -223,6 +238,7 @@ def run(args: argparse.Namespace) -> int:
             stale_after=args.stale_after,
             audit_interval=args.audit_interval,
             pod_conditions=args.pod_conditions,
+            placeholders=Placeholders(args.placeholder_namespace, args.placeholder_image),
             http=args.http,
             strict_audit=args.strict_audit,
         )

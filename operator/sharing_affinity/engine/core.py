@@ -7,13 +7,13 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, TypeGuard
+from typing import Any, TypeGuard, cast
 
 from sharing_affinity.allocator import Selectors
-from sharing_affinity.api import BadObject, Claim, DeviceClass, KubernetesVersion, Record
+from sharing_affinity.api import BadObject, Claim, DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
@@ -28,6 +28,9 @@ from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.reports import lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
+from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
+from sharing_affinity.engine.scaling.planner import Planner
+from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.services import service_of
@@ -88,6 +91,7 @@ class Engine:
         self._follow_ups = FollowUps(self._state)
         self._admission = Admission(self._state, self._decider)
         self._supervisor = Supervisor(self._state, self._admission)
+        self._planner = Planner(self._state, self._decider, self.extract)
         self._pools: set[PoolId] = set()
         self._slices: set[str] = set()
         self._problems: list[BadObject] = []
@@ -230,6 +234,7 @@ class Engine:
             passing = decision.reason in (Reason.EXTRACTION_PENDING, Reason.WAITING)
             # A finding about one pod or its claims does not apply to equal pods.
             shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
+            shared |= decision.finding is not None and decision.finding.cause is Cause.NO_GROUP_DEVICE
             if decision.finding == Cause.EARLIER_BINDS():
                 passing, shared = False, True
             hints = decision.hints | lasting
@@ -339,6 +344,27 @@ class Engine:
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""
         return tuple(self._supervisor.describe(plan) for _, plan in sorted(self._state.plans.by_pod.items()))
+
+    def scale_up(self, now: float) -> Generator[None, None, ScaleUp]:
+        """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps."""
+        return self._planner.plan(now)
+
+    def scale_up_at_once(self, now: float) -> ScaleUp:
+        """As :meth:`scale_up`, in one step."""
+        steps = self.scale_up(now)
+        while True:
+            try:
+                next(steps)
+            except StopIteration as end:
+                return cast("ScaleUp", end.value)
+
+    def fleet(self, group: str, namespace: str) -> Fleet | None:
+        """The nodes of a node group, and its placeholders in ``namespace``. None: there is no such group."""
+        return fleet_of(self._state, group, namespace)
+
+    def orphans(self, namespace: str) -> list[Pod]:
+        """The placeholders in ``namespace`` whose node group is not known."""
+        return orphans(self._state, namespace)
 
     def claim_keys(self, pod: PodKey) -> tuple[RequestKeys, ...]:
         """The affinity keys of a pending pod's claims. Call after :meth:`explain`."""

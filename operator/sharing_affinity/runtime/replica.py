@@ -37,7 +37,7 @@ from sharing_affinity.runtime import (
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import RestoredError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, TAINT_RULES, Kind
+from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, NODE_GROUPS, TAINT_RULES, Kind
 from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.leader import leader_report
@@ -50,6 +50,9 @@ from sharing_affinity.runtime.reporting.driver_conditions import DriverCondition
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.views import Views
+from sharing_affinity.runtime.scaling.placeholder_writes import PlaceholderWrites
+from sharing_affinity.runtime.scaling.planning import Planning
+from sharing_affinity.runtime.scaling.reconciler import NodeGroups, Surroundings
 from sharing_affinity.runtime.settings import Settings
 from sharing_affinity.runtime.writes.claims_client import ClaimsClient
 from sharing_affinity.runtime.writes.policy_parameter import PolicyParameter
@@ -172,6 +175,17 @@ class Replica:
             metrics=self.metrics,
             wall=clock.epoch_clock(),
         )
+        self.node_groups = NodeGroups(
+            Surroundings(
+                self.client,
+                self.controller,
+                self.elector,
+                Planning(self.controller, self.metrics, self.has_node_groups),
+                PlaceholderWrites(self.client, settings.placeholders, lambda: self.elector.leading),
+                self.recorder,
+                self.metrics,
+            )
+        )
         self.probes = (
             Probes(
                 settings.http,
@@ -197,6 +211,9 @@ class Replica:
     def feed(self, kind: Kind) -> Reflector:
         """The watch of a kind, in whatever version."""
         return next(feed for feed in self.feeds if feed.kind.kind == kind.kind)
+
+    def has_node_groups(self) -> bool:
+        return len(self.feed(NODE_GROUPS).known) > 0
 
     def rules_fence(self) -> bool:
         """Whether a DeviceTaintRule keeps kube-scheduler off devices."""
@@ -281,6 +298,7 @@ class Replica:
             wall=_now,
         )
         self._run(drivers.run(), "driver conditions")
+        self._run(self.node_groups.run(), "node groups")
         self._run(mixed_keys.run(self.controller, self.elector, self.metrics), "mixed keys")
         self._run(self._settle_memory(), "memory", ends=True)
         self._run(

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from sharing_affinity.api.placeholders import Placeholders
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.leader.lease import Timing
@@ -36,6 +37,8 @@ class Settings:
     audit_interval: float = 600.0
     #: Pending pods get the condition sharingaffinity.dev/ClaimsAllocated.
     pod_conditions: bool = True
+    #: The namespace and image of the pause pods of node groups.
+    placeholders: Placeholders = field(default_factory=Placeholders)
     #: ``host:port`` of /healthz, /readyz and /metrics. Empty: no probes.
     http: str = ":8080"
     #: Seconds without a turn of the control loop after which /healthz fails.

@@ -43,7 +43,7 @@ def foresee(
                 if claim not in claims:
                     rivals.add(there.name)
                     undo.callback(state.ledger.drop, claim.meta.uid)
-                    state.ledger.place(claim.meta.uid, _holds(claim, results))
+                    state.ledger.place(claim.meta.uid, tentative_holds(claim, results))
         return Search(problem, state.ledger).run() if rivals else solution, rivals
 
 
@@ -83,11 +83,12 @@ def _open_claims(state: ClusterState, pod: Pod) -> tuple[Claim, ...]:
     return tuple(map(lenient_claim, unheld))
 
 
-def _holds(claim: Claim, results: Sequence[Chosen]) -> Iterator[tuple[DeviceId, Hold]]:
+def tentative_holds(claim: Claim, results: Sequence[Chosen]) -> Iterator[tuple[DeviceId, Hold]]:
+    """What a claim would hold after a search."""
     for chosen in results:
         if not chosen.leaf.spec.admin:
             share = "foreseen" if chosen.share else ""
             yield (
                 chosen.candidate.id,
-                Hold(claim.meta.uid, *claim.key, chosen.leaf.name, share, chosen.consumed, ()),
+                Hold(claim.meta.uid, *claim.key, chosen.leaf.name, share, chosen.consumed, chosen.keys),
             )

@@ -135,7 +135,26 @@ class ClaimReader:
         finding = self._unmatched(pod_claims.others)
         if finding is not None and finding.cause is Cause.NO_DEVICES:
             return Unplaced(Reason.NO_NODE, finding)
+        unpublished = finding is not None and finding.cause is Cause.NOTHING_PUBLISHED
+        if unpublished and not pod.node_name and (awaited := self._awaited_group(open_claims)):
+            return Unplaced(Reason.NO_NODE, awaited, hints=frozenset({hints.ORDINARY_POOLS}))
         return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
+
+    def sort(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
+        """As :meth:`open`, for unallocated claims that the state does not have. None: they have a problem."""
+        self._state.device_index.require(self.signatures(claims), pod.meta.namespace)
+        pod_claims = PodClaims(pod)
+        return pod_claims if self._sort_claims(pod_claims, claims) is None else None
+
+    def _awaited_group(self, claims: Iterable[Claim]) -> Finding | None:
+        """Find a request without any device, whose DeviceClass a node group names."""
+        for ways in (ways for claim in claims for ways in self._wishes(0, claim)):
+            if not any(matches.affinity or matches.stock for way in ways for matches in way.matches):
+                for name, group in sorted(self._state.node_groups.items()):
+                    for way in ways:
+                        if way.matches and way.spec.device_class in group.device_classes:
+                            return Cause.NO_GROUP_DEVICE(device_class=way.spec.device_class, group=name)
+        return None
 
     def unfenced(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a matching pool that kube-scheduler allocates from, although it has extractors."""

@@ -262,6 +262,23 @@ class PendingPods:
                 found[group.parking.answer.reason] += len(group.members)
         return found
 
+    def refused(self) -> Iterator[tuple[Unplaced | NotServed, Collection[PodKey], bool]]:
+        """Yield the last answer of each group, its pods, and whether no event since then could help."""
+        for group in self._groups.values():
+            if group.parking.answer is not None:
+                yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
+
+    def is_refused(self, key: PodKey) -> bool:
+        group = self._group_of.get(key)
+        return group is not None and group.parking.answer is not None
+
+    def undecided_since(self) -> str | None:
+        """The creationTimestamp of the oldest pod that is new, or waits for an evaluation."""
+        evaluating = (
+            keys for answer, keys, _ in self.refused() if answer.reason is Reason.EXTRACTION_PENDING
+        )
+        return min((self._places[key][1] for keys in (self._new, *evaluating) for key in keys), default=None)
+
     def happened(self, hints: Iterable[Hint]) -> None:
         """Wake the groups that wait for one of these hints."""
         for hint in hints:

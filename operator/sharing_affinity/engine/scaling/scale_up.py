@@ -4,19 +4,32 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from sharing_affinity.api.placeholders import Wish
+from sharing_affinity.api.resources import Amounts
+from sharing_affinity.api.selectors import NodeSelector
 from sharing_affinity.engine.types import PodKey
+
+
+class Need(NamedTuple):
+    """A missing node. An ask pod stands for it if it has the same constraints, and fits into ``room``."""
+
+    wish: Wish
+    room: Amounts
 
 
 @dataclass(slots=True)
 class GroupNeeds:
     """What the waiting pods need of one node group."""
 
-    wishes: list[Wish] = field(default_factory=list)
-    """The missing nodes, the most important first. There may be more than the group's maximum."""
-    unseen: list[Wish] = field(default_factory=list)
-    """One node of each kind that the group has not had yet. Its devices decide how many more follow."""
+    generation: int = 0
+    nodes: list[Need] = field(default_factory=list)
+    """The most important first, and unknown kinds last. There may be more than the group's maximum."""
+    unseen: set[NodeSelector | None] = field(default_factory=set)
+    """The constraints that no sample meets. They have one need, however many nodes are missing."""
+    held: frozenset[str] = frozenset()
+    """The nodes that had a holder when the plan began."""
     pods: int = 0
     """The number of pods that these nodes would serve."""
     unmatched: int = 0

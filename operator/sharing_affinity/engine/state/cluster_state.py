@@ -41,6 +41,7 @@ from sharing_affinity.engine.state.claims import ClaimTracker
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.holders import Holders
+from sharing_affinity.engine.state.node_groups import NodeGroupTracker
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.plans import Plans
 from sharing_affinity.engine.state.pods import PodTracker
@@ -70,8 +71,8 @@ class ClusterState:
         self.extractor_health = ExtractorHealth()
         self.holders = Holders(self.pools, self.extractions, self.extractor_health)
         self.ledger = self.holders.ledger
-        selectors = selectors or Selectors(memory)
-        self.device_index = DeviceIndex(self.pools, self.ledger, selectors, options.memory // 2)
+        self.selectors = selectors or Selectors(memory)
+        self.device_index = DeviceIndex(self.pools, self.ledger, self.selectors, options.memory // 2)
 
         self._nodes = NodeTracker(self.pool_cache)
         self.nodes = self._nodes.nodes
@@ -131,6 +132,9 @@ class ClusterState:
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
         self.surroundings.census.version = options.kubernetes_version
 
+        self._node_groups = NodeGroupTracker()
+        self.node_groups, self.placeholders = self._node_groups.groups, self._node_groups.placeholders
+
         pools = self._pools
         self._routes = {
             "Node": Route(parse_node, self._nodes.apply, lambda key, _: self._nodes.remove(key[1])),
@@ -146,6 +150,7 @@ class ClusterState:
             "ResourceClaim": Route(parse_claim, self._claims.apply, self._claims.remove),
             "Pod": Route(parse_pod, self._apply_pod, self._remove_pod),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
+            names.NODE_GROUP_KIND: self._node_groups.route,
             **self.storage.routes,
             **self.surroundings.routes,
         }
@@ -189,10 +194,12 @@ class ClusterState:
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
         changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
+        self._node_groups.follow(pod.key, pod)
         return changes | self.plans.follow(before, self.pods[pod.key], now)
 
     def _remove_pod(self, key: PodKey, now: float) -> Changes:
         before = self.pods.get(key)
+        self._node_groups.follow(key, None)
         return self._pods.remove(key, now) | self.plans.follow(before, None, now)
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:

@@ -116,6 +116,10 @@ class PoolCache:
         """The pools of a driver, as far as they have been validated."""
         return tuple(self.pools[pool_id] for pool_id in self.pools_of(driver) if pool_id in self.pools)
 
+    def metadata_of(self, pool_id: PoolId) -> Iterable[MetadataSlice]:
+        """The SharingAffinitySlices of an existing pool."""
+        return self._members[pool_id][1].values()
+
     def fenced_at(self, driver: str) -> float | None:
         """Since when the operator's rule has fenced all devices of a driver."""
         return self._own_rules.get(names.fence_rule(driver))

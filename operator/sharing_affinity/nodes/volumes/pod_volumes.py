@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from sharing_affinity.api import Node, Pod, Volume, VolumeClaim
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.selectors import NodeSelector
 from sharing_affinity.nodes.usage import Load
 from sharing_affinity.nodes.volumes import limits, restrictions
 from sharing_affinity.nodes.volumes.binding import Binding, Outcome
@@ -41,6 +42,12 @@ class PodVolumes:
         if driver := limits.missing_driver(self._handles, node, self._inventory):
             return Cause.NO_CSI_DRIVER(driver=driver)
         return self._outcome(node).reason
+
+    def affinities(self) -> Iterator[NodeSelector]:
+        """Yield what bound volumes, and the StorageClasses of the others, require of a node's labels."""
+        classes = (self._inventory.classes[claim.shape.storage_class] for claim in self._unbound)
+        yield from filter(None, (volume.node_affinity for volume in self._bound))
+        yield from filter(None, (known.topologies for known in classes if known.provisioner))
 
     def conflict(self, node: Node, load: Load) -> Finding | None:
         """Why the pod cannot run beside the pods of ``load``."""

@@ -110,8 +110,8 @@ STORAGE: Final = (
     Kind("VolumeAttachment", "storage.k8s.io/v1", "volumeattachments"),
 )
 
-#: The kinds that only improve the choice of a node.
-ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, POD_GROUPS, *STORAGE)
+#: The kinds that only improve the choice of a node, or bring more nodes.
+ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, POD_GROUPS, *STORAGE, NODE_GROUPS)
 
 #: The kinds that the engine needs.
 ESSENTIAL: Final = (

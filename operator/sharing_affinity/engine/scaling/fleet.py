@@ -1,0 +1,65 @@
+"""A node group at one moment: its nodes and placeholders, as values that another thread may read."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, KEEP, ROLE_LABEL
+from sharing_affinity.api.resources import Amounts
+from sharing_affinity.engine.scaling.group_nodes import has_holder, members, own_pools, usable_devices
+from sharing_affinity.engine.state.cluster_state import ClusterState
+
+
+class Unused(NamedTuple):
+    """A node without a holder. ``room`` is what its other pods leave."""
+
+    has_devices: bool
+    room: Amounts
+
+
+@dataclass(frozen=True, slots=True)
+class Fleet:
+    """``keeps`` are the keep pods by node. ``asks`` are the ask pods, bound or not, the oldest first."""
+
+    group: NodeGroup
+    nodes: Mapping[str, Node]
+    unused: Mapping[str, Unused]
+    keeps: Mapping[str, Pod]
+    asks: tuple[Pod, ...]
+    strangers: frozenset[str] = frozenset()
+    """The nodes of ask pods that exist, but do not belong to the group."""
+
+
+def fleet_of(state: ClusterState, name: str, namespace: str) -> Fleet | None:
+    group = state.node_groups.get(name)
+    if group is None:
+        return None
+    keeps, asks = {}, []
+    for pod in state.placeholders.values():
+        if pod.meta.namespace == namespace and pod.labels[GROUP_LABEL] == name and not pod.meta.deleting:
+            if pod.labels.get(ROLE_LABEL) == KEEP:
+                keeps[pod.node_name] = pod
+            elif pod.labels.get(ROLE_LABEL) == ASK:
+                asks.append(pod)
+    asks.sort(key=lambda pod: (pod.meta.created, pod.key))
+    nodes = {node.name: node for node in members(state, group)}
+    unused = {name: _unused(state, node) for name, node in nodes.items() if not has_holder(state, name)}
+    strangers = frozenset(pod.node_name for pod in asks if pod.node_name in state.nodes).difference(nodes)
+    return Fleet(group, nodes, unused, keeps, tuple(asks), strangers)
+
+
+def orphans(state: ClusterState, namespace: str) -> list[Pod]:
+    """The placeholders without a group."""
+    ours = (pod for pod in state.placeholders.values() if pod.meta.namespace == namespace)
+    return [pod for pod in ours if pod.labels[GROUP_LABEL] not in state.node_groups]
+
+
+def _unused(state: ClusterState, node: Node) -> Unused:
+    load = state.usage.load(node.name)
+    used = load.without(key for key in load.pods if key in state.placeholders).amounts
+    room = {name: amount - used.get(name, 0) for name, amount in node.allocatable.items()}
+    return Unused(usable_devices(own_pools(state, node), shared=True) > 0, room)

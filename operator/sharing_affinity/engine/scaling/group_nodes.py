@@ -1,0 +1,55 @@
+"""The nodes of a node group, and what runs on them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.pools import Pool
+
+_REMOVAL_TAINTS: Final = ("karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler")
+
+
+def members(state: ClusterState, group: NodeGroup) -> list[Node]:
+    wanted = group.node_selector.items()
+    names = min((state.labelled.get(pair, ()) for pair in wanted), key=len, default=state.nodes)
+    return [node for name in names if (node := state.nodes[name]).labels.items() >= wanted]
+
+
+def is_leaving(node: Node) -> bool:
+    """Whether a node is cordoned or being removed."""
+    return node.unschedulable or node.meta.deleting or any(t.key in _REMOVAL_TAINTS for t in node.taints)
+
+
+def is_overhead(pod: Pod) -> bool:
+    """Whether each node has a pod like this one: that of a DaemonSet, or a static pod."""
+    return pod.controller.startswith(("DaemonSet/", "Node/"))
+
+
+def has_holder(state: ClusterState, node: str) -> bool:
+    """Whether a pod holds a device with sharing affinity on a node. Overhead does not keep a node.
+
+    A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
+    """
+    for pod in state.usage.load(node).pods.values():
+        for entry in pod.claims if pod.claims and not is_overhead(pod) else ():
+            claim = state.claims.get((pod.meta.namespace, entry.claim))
+            for device in state.ledger.devices_of(claim.meta.uid) if claim is not None else ():
+                pool = state.pools.get(device[:2])
+                if pool is None or pool.affinity:
+                    return True
+    return False
+
+
+def own_pools(state: ClusterState, node: Node) -> list[Pool]:
+    """The usable pools that belong to this node alone."""
+    pools = (node_pool.pool for node_pool in state.pool_cache.node_pools(node))
+    return [pool for pool in pools if pool.node_name and pool.usable]
+
+
+def usable_devices(pools: list[Pool], *, shared: bool) -> int:
+    """Count the devices without a blocking taint: of affinity pools, or of all others."""
+    devices = (device for pool in pools if pool.affinity == shared for device in pool.devices)
+    return sum(not any(t.blocks and not t.is_fence for t in device.taints) for device in devices)

@@ -1,0 +1,132 @@
+"""What the samples of a node group offer to a pod: on which of them it fits if it is alone there."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from sharing_affinity.api import Claim, KeyMap, Pod
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.engine.placement import filters
+from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.scaling.constraints import (
+    Constraints,
+    Required,
+    constraints_of,
+    first_met,
+    one_of,
+)
+from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Equipment, Sample, Samples
+from sharing_affinity.engine.scaling.showroom import DeviceSearch, Showroom
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.nodes import Demand
+from sharing_affinity.nodes.domains import ZONE
+from sharing_affinity.nodes.fit import shortage
+
+Lock = tuple[str, KeyMap]
+"""A driver and the values of its keys."""
+
+
+class Offer(NamedTuple):
+    """A sample on which a pod fits. The real node has to meet ``required``. On an empty copy the pod gets
+    ``holds``."""
+
+    required: Required
+    search: DeviceSearch
+    holds: list[tuple[DeviceId, Hold]]
+
+
+@dataclass(slots=True)
+class Offers:
+    """The offers of one group, from small to large."""
+
+    group: NodeGroup
+    constraints: Constraints
+    amounts: list[tuple[str, int]]
+    by_sample: dict[Sample, Offer] = field(default_factory=dict)
+    unseen: bool = False
+    """No sample meets the constraints."""
+    short_of: frozenset[str] = frozenset()
+    """What the samples lack that have the devices, but are too small."""
+    unmatched: bool = False
+    """No sample has a matching device for each request."""
+
+    def locks(self) -> dict[Lock, None]:
+        holds = (held for offer in self.by_sample.values() for held in offer.holds)
+        return {(device[0], hold.keys or ()): None for device, hold in holds}
+
+
+def find_offers(
+    state: ClusterState, showroom: Showroom, samples: Samples, pod: Pod, claims: Sequence[Claim]
+) -> Offers | None:
+    """None: no node of the group can ever help. Raises `NotReady`."""
+    group, volumes = samples.group, state.storage.of(pod)
+    open_claims = [claim for claim in claims if state.allocation_of(claim) is None]
+    allocations = filter(None, map(state.allocation_of, claims))
+    pinned = any(held.node for held in allocations) or any(state.tied_to(c, pod.key) for c in open_claims)
+    if pinned or not open_claims or (volumes is not None and volumes.problem):
+        return None
+    constraints = constraints_of(pod, volumes.affinities() if volumes else (), group.node_selector)
+    if not constraints:
+        return None
+    offers = Offers(group, constraints, sorted(Demand(pod, state.extended).amounts.items()))
+    candidates = samples.matching(constraints)
+    if not candidates:
+        offers.unseen = _may_lock(state, group, open_claims)
+        return offers
+    for sample in candidates:
+        showroom.show(sample)
+    pod_claims = showroom.read(pod, open_claims)
+    if pod_claims is None:
+        return None
+    allocated = PodClaims(pod, allocated=tuple(claim for claim in claims if claim not in open_claims))
+    searches = {e: showroom.search(pod_claims, e) for e in dict.fromkeys(s.equipment for s in candidates)}
+    offers.unmatched = not any(search is None or search.matches for search in searches.values())
+    alone: dict[Equipment, list[tuple[DeviceId, Hold]] | None] = {
+        equipment: search.run(showroom.ledger(equipment)) if search and pod_claims.ours else None
+        for equipment, search in searches.items()
+    }
+    refusing = []
+    for sample in candidates:
+        search, holds = searches[sample.equipment], alone[sample.equipment]
+        reason = filters.constraint(state, allocated, sample.node, volumes)
+        # A copy has no CSINode.
+        if search is None or not holds or (reason is not None and reason.cause is not Cause.NO_CSI_DRIVER):
+            refusing.append(sample)
+        elif (short := shortage(pod, offers.amounts, sample.node, sample.load())) is None:
+            required = first_met(sample.node.labels, constraints) or frozenset()
+            offers.by_sample[sample] = Offer(required, search, holds)
+        elif group.sizes_nodes and short.cause is Cause.INSUFFICIENT:
+            offers.short_of |= {dict(short.names)["resource"]}
+        else:
+            refusing.append(sample)
+    if refusing and (pins := _pins(list(offers.by_sample), refusing)):
+        offers.by_sample = {s: o._replace(required=o.required | pins) for s, o in offers.by_sample.items()}
+    return offers
+
+
+def _may_lock(state: ClusterState, group: NodeGroup, claims: Sequence[Claim]) -> bool:
+    """Whether an unknown node may serve the claims: their classes exist, and not all only join locks."""
+    wanted = [
+        (claim, {spec.device_class for _, spec in request.alternatives()})
+        for claim in claims
+        for request in claim.requests
+    ]
+    return all(not classes.isdisjoint(state.classes) for _, classes in wanted) and any(
+        not claim.only_joins and not classes.isdisjoint(group.device_classes) for claim, classes in wanted
+    )
+
+
+def _pins(fitting: Sequence[Sample], refusing: Sequence[Sample]) -> Required:
+    """Requirements that keep the autoscaler from choosing a node like the refusing samples."""
+    pins: Required = frozenset()
+    for label in (INSTANCE_TYPE, ZONE):
+        if fitting and all(label in sample.node.labels for sample in fitting):
+            allowed = {sample.node.labels[label] for sample in fitting}
+            left = [sample for sample in refusing if sample.node.labels.get(label) in allowed]
+            if len(left) < len(refusing):
+                pins, refusing = pins | one_of(label, allowed), left
+    return pins

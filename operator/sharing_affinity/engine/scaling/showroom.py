@@ -1,0 +1,125 @@
+"""A second state that has only the devices of samples, so that the real device search can run on them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sharing_affinity.allocator import Abort, NodeError, Problem, Search, Solution
+from sharing_affinity.api import Claim, Node, Pod, names
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
+from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.queue.extraction_queue import Awaited
+from sharing_affinity.engine.scaling.samples import Equipment, Sample, renamed
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.locks import DeviceId, Hold, Ledger
+
+_MAX_STEPS: Final = 10_000
+"""Maximum number of devices to try on one copy."""
+_NOW: Final = 0.0
+
+
+class DeviceSearch(NamedTuple):
+    """What a pod needs of one equipment: the operator's claims, then kube-scheduler's."""
+
+    problems: tuple[Problem, ...]
+
+    @property
+    def matches(self) -> bool:
+        """Whether each request has a matching device."""
+        requests = (request for problem in self.problems for claim in problem.requests for request in claim)
+        return all(any(leaf.candidates for leaf in request) for request in requests)
+
+    def run(self, ledger: Ledger) -> list[tuple[DeviceId, Hold]] | None:
+        """Find devices beside the holders of a copy. Those of affinity pools come first."""
+        holds: list[tuple[DeviceId, Hold]] = []
+        for problem in self.problems:
+            try:
+                solution: Solution | None = Search(problem, ledger).run()
+            except (NodeError, Abort):
+                solution = None
+            if solution is None:
+                return None
+            for claim, results in zip(problem.claims, solution.results, strict=True):
+                holds += tentative_holds(claim, results)
+        return holds
+
+
+class _Exhibit(NamedTuple):
+    node: Node
+    held: tuple[tuple[DeviceId, Hold], ...]
+    shared: tuple[DeviceId, ...]
+
+
+class Showroom:
+    """All copies of an equipment use the same device names, each with a ledger of its own."""
+
+    def __init__(self, real: ClusterState) -> None:
+        options = replace(real.options, fence_settle=0.0)
+        self._state = state = ClusterState(options, real.extractions, real.selectors)
+        self._reader = ClaimReader(state)
+        self._exhibits: dict[Equipment, _Exhibit] = {}
+        state.classes.update(real.classes)
+        state.pool_cache.drivers.update(real.pool_cache.drivers)
+        for rule in real.pool_cache.rules.values():
+            if not rule.pool:
+                state.take("DeviceTaintRule", rule, _NOW)
+
+    def show(self, sample: Sample) -> None:
+        equipment, state = sample.equipment, self._state
+        if equipment in self._exhibits:
+            return
+        tag = f"sample-{len(self._exhibits)}"
+        state.take("Node", node := renamed(sample.node, tag), _NOW)
+        for declared in equipment.metadata:
+            meta = replace(declared.meta, name=f"{tag}/{declared.meta.name}")
+            state.take(names.SLICE_KIND, replace(declared, meta=meta, pool=f"{tag}/{declared.pool}"), _NOW)
+        for member in equipment.slices:
+            meta = replace(member.meta, name=f"{tag}/{member.meta.name}")
+            copy = replace(member, meta=meta, pool=f"{tag}/{member.pool}", node_name=tag)
+            state.take("ResourceSlice", copy, _NOW)
+        pools = [node_pool.pool for node_pool in state.pool_cache.node_pools(node)]
+        self._exhibits[equipment] = _Exhibit(
+            node,
+            tuple(((driver, f"{tag}/{pool}", name), hold) for (driver, pool, name), hold in equipment.held),
+            tuple((*pool.id, device.name) for pool in pools if pool.affinity for device in pool.devices),
+        )
+
+    def ledger(self, equipment: Equipment) -> Ledger:
+        """The holders on a new copy."""
+        ledger = Ledger()
+        ledger.place("overhead", self._exhibits[equipment].held)
+        return ledger
+
+    def shared_devices(self, equipment: Equipment) -> tuple[DeviceId, ...]:
+        return self._exhibits[equipment].shared
+
+    def work(self) -> None:
+        """Do one step of what `NotReady` waits for. The real engine extracts the keys."""
+        self._state.device_index.work()
+
+    def read(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
+        """Match claims with all samples that are shown, and extract their keys. Raises `NotReady`."""
+        reader = self._reader
+        pod_claims = reader.sort(pod, claims)
+        for way in pod_claims.holding() if pod_claims is not None else ():
+            for pool, _ in reader.extractor_sets(way):
+                assert pod_claims is not None
+                if isinstance(outcome := reader.outcome(pod_claims, pool, way.claim, way.name), Awaited):
+                    raise NotReady(hints.evaluated(*outcome))
+        return pod_claims
+
+    def search(self, pod_claims: PodClaims, equipment: Equipment) -> DeviceSearch | None:
+        """Prepare the search on copies. None: it cannot succeed. Raises `NotReady`."""
+        state, node = self._state, self._exhibits[equipment].node
+        try:
+            problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW, _MAX_STEPS)]
+            if pod_claims.others:
+                problems.append(ordinary_problem(state, pod_claims.others, node, _MAX_STEPS))
+        except NodeError:
+            return None
+        return DeviceSearch(tuple(problems))

@@ -1,0 +1,81 @@
+"""The waiting pods that more nodes could help, in the order in which a plan takes them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterator
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
+from sharing_affinity.nodes.domains import HOSTNAME
+
+_SHORTAGES: Final = (
+    Cause.NO_GROUP_DEVICE,
+    Cause.NO_DEVICES,
+    Cause.NOTHING_PUBLISHED,
+    Cause.GANG_WITHOUT_ROOM,
+)
+
+
+class Batch(NamedTuple):
+    """Equal pods, the oldest first. ``certain``: they fit on no existing node, also not in a moment."""
+
+    pods: list[Pod]
+    certain: bool
+
+
+def batches(state: ClusterState) -> list[Batch]:
+    """Pods with constraints come first within a priority, because the others can fill up their nodes."""
+    found = []
+    for answer, keys, current in state.pending.refused():
+        if _is_shortage(answer):
+            in_gang = answer.finding is not None and answer.finding.cause is Cause.GANG_WITHOUT_ROOM
+            for equal in _by_likeness(state, keys) if in_gang else (keys,):
+                if pods := [state.pods[key] for key in equal if not _is_on_its_way(state, key)]:
+                    pods.sort(key=lambda pod: (pod.meta.created, pod.key))
+                    found.append(Batch(pods, current and answer.retry_at is None and not in_gang))
+    given = {HOSTNAME, *(label for group in state.node_groups.values() for label in group.node_selector)}
+    return sorted(found, key=lambda batch: _order(batch.pods[0], given))
+
+
+def _order(pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
+    terms = pod.node_affinity.terms if pod.node_affinity is not None else ()
+    labels = {*pod.node_selector, *(requirement.key for term in terms for requirement in term.expressions)}
+    return -pod.priority, -len(labels - given) - bool(pod.volumes), pod.meta.created, pod.key
+
+
+def _is_shortage(answer: Unplaced | NotServed) -> bool:
+    return answer.reason is Reason.NO_NODE and (answer.finding is None or answer.finding.cause in _SHORTAGES)
+
+
+def _by_likeness(state: ClusterState, keys: Collection[PodKey]) -> Collection[list[PodKey]]:
+    equal: dict[Hashable, list[PodKey]] = {}
+    for key in keys:
+        equal.setdefault(likeness(state, key), []).append(key)
+    return equal.values()
+
+
+def _is_on_its_way(state: ClusterState, key: PodKey) -> bool:
+    """Whether a pod has a node, or gets one when its victims have ended."""
+    pod, plan = state.pods[key], state.plans.by_pod.get(key)
+    if plan is None or not plan.content.victims:
+        return bool(pod.node_name or pod.nominated_node)
+    claims = (hold for device in plan.content.devices for hold in state.ledger.occupancy(device).holds)
+    holders = (
+        state.pods[k] for hold in claims for k in state.pods_of_claim.get((hold.namespace, hold.claim), ())
+    )
+    return all(holder.meta.deleting for holder in holders if holder.meta.uid in plan.content.victims)
+
+
+def claims_of(state: ClusterState, pod: Pod) -> Iterator[Claim]:
+    """The claims of a pod that exist, each once."""
+    names = dict.fromkeys(entry.claim for entry in pod.claims)
+    return filter(None, (state.claims.get((pod.meta.namespace, name)) for name in names))
+
+
+def still_waits(state: ClusterState, pod: Pod) -> bool:
+    """Pods come and go between the steps of a plan."""
+    return state.pending.is_refused(pod.key) and state.pods[pod.key].meta.uid == pod.meta.uid

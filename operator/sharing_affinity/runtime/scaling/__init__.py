@@ -1,0 +1,1 @@
+"""Runs the plans for missing nodes, and writes the placeholders and status of node groups."""

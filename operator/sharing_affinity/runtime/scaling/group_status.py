@@ -1,0 +1,73 @@
+"""The status of a SharingAffinityNodeGroup, and the texts of its Events."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from sharing_affinity.api import reasons
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.node_groups import NodeGroup, Pause
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.engine.scaling.fleet import Fleet
+from sharing_affinity.engine.scaling.steering import Orders
+from sharing_affinity.runtime.reporting.statuses import make_condition
+from sharing_affinity.runtime.scaling.placeholder_writes import Problem
+
+
+def group_status(
+    fleet: Fleet, orders: Orders, waiting: int, problem: Problem | None, now: float
+) -> dict[str, Any]:
+    """``status`` without the times of conditions."""
+    group, paused = fleet.group, now < orders.pause.until
+    if problem is None and paused:
+        until = format_time(orders.pause.until)
+        problem = (
+            GroupReason.PAUSED,
+            f"a new node was not used within {group.startup_timeout} s, so no node is asked for until "
+            f"{until}; see the group's Events",
+        )
+    ready = problem or (GroupReason.ACTIVE, _activity(group, orders))
+    limited = (
+        (
+            GroupReason.AT_MAXIMUM,
+            f"waiting pods need more than {group.max_nodes} node(s); raise spec.maxNodes",
+        )
+        if orders.denied
+        else (GroupReason.BELOW_MAXIMUM, "spec.maxNodes keeps no pod waiting")
+    )
+    conditions = (
+        make_condition(reasons.READY, problem is None, *ready),
+        make_condition(reasons.LIMITED, bool(orders.denied), *limited),
+    )
+    return {
+        "observedGeneration": group.generation,
+        "nodes": len(fleet.nodes),
+        "waitingPods": waiting,
+        "askedNodes": orders.pending,
+        "failures": orders.pause.failures,
+        **({"pausedUntil": format_time(orders.pause.until)} if paused else {}),
+        "conditions": [{**condition, "observedGeneration": group.generation} for condition in conditions],
+    }
+
+
+def _activity(group: NodeGroup, orders: Orders) -> str:
+    if orders.overdue:
+        return (
+            f"the autoscaler has added no node for ask pod {orders.overdue} within "
+            f"{group.startup_timeout} s; see the Events of that pod"
+        )
+    return "the operator keeps nodes with holders, and asks for nodes that waiting pods need"
+
+
+def pause_message(group: NodeGroup, failed: Mapping[str, bool], pause: Pause) -> str:
+    bare = [name for name, has_devices in failed.items() if not has_devices]
+    if bare:
+        what = f"node {some(bare)} brought no usable device within {group.startup_timeout} s"
+        advice = "Check that the driver runs on new nodes"
+    else:
+        what = f"no waiting pod got node {some(list(failed))} within {group.startup_timeout} s"
+        advice = "See why with `kubectl sharing-affinity explain pod NAME`"
+    until = format_time(pause.until)
+    return f"{what}. No node is asked for until {until}, or until the spec changes. {advice}."

@@ -1,0 +1,143 @@
+"""Creates and deletes the placeholders of a node group. Each write may be repeated."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from itertools import count, islice
+from typing import Any, Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, ROLE_LABEL, Placeholders, Wish, ask_name
+from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.engine.scaling.fleet import Fleet
+from sharing_affinity.engine.scaling.steering import Orders
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.access import is_allowed
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
+from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, PODS
+
+REMEDY: Final = "set the Helm value autoscaling.enabled=true, or apply manifests/components/autoscaling"
+_PER_ROUND: Final = 50
+"""Maximum number of pods of one kind to create in a round. So many keep pods do not delay an ask pod."""
+_AT_ONCE: Final = 8
+
+Problem = tuple[GroupReason, str]
+
+
+class PlaceholderWrites:
+    """Methods raise `ApiError` and `NoAnswerError`. ``leading`` is asked before each write."""
+
+    def __init__(self, client: Client, placeholders: Placeholders, leading: Callable[[], bool]) -> None:
+        self._client, self.placeholders, self._leading = client, placeholders, leading
+        self._pods = replace(PODS, within=placeholders.namespace)
+        self._slots = asyncio.Semaphore(_AT_ONCE)
+
+    async def problem(self, group: NodeGroup) -> Problem | None:
+        """Find out whether placeholders would be refused. Nothing is stored."""
+        namespace = self.placeholders.namespace
+        for verb in ("create", "delete", "get", "list"):
+            if not await is_allowed(self._client, verb=verb, resource="pods", namespace=namespace):
+                return GroupReason.NOT_PERMITTED, f"cannot {verb} pods in namespace {namespace}; {REMEDY}"
+        probe = self.placeholders.ask_pod(group, 0, Wish(None, {}))
+        probe["metadata"]["name"] += "-probe"
+        try:
+            await self._client.request("POST", self._pods.path, params={"dryRun": "All"}, body=probe)
+        except ApiError as error:
+            if not is_refusal(error):
+                raise
+            return GroupReason.REFUSED, error.message
+        return None
+
+    async def carry_out(self, fleet: Fleet, orders: Orders) -> int:
+        """Return the number of new ask pods."""
+        await _all(self._delete(pod.meta.name, pod.meta.uid) for pod in orders.delete)
+        keeps = (self._keep(fleet.group, node) for node in orders.keep[:_PER_ROUND])
+        try:
+            await _all(keeps)
+        finally:
+            asked = await self._ask(fleet, orders) if orders.ask else 0
+        return asked
+
+    async def delete_orphans(self, pods: Sequence[Pod]) -> None:
+        """Delete those of these placeholders whose group the API server does not have either."""
+        for group in {pod.labels[GROUP_LABEL] for pod in pods}:
+            if await snapshot.get(self._client, NODE_GROUPS.item("", group)) is None:
+                await _all(
+                    self._delete(p.meta.name, p.meta.uid) for p in pods if p.labels[GROUP_LABEL] == group
+                )
+
+    async def _keep(self, group: NodeGroup, node: str) -> None:
+        pod = self.placeholders.keep_pod(group, node)
+        if not await self._create(pod):
+            # The watch leaves out pods that have ended, such as one that the kubelet has evicted.
+            stored = await snapshot.get(self._client, self._item(pod["metadata"]["name"]))
+            if stored is not None:
+                await self._clear_away([stored])
+
+    async def _ask(self, fleet: Fleet, orders: Orders) -> int:
+        """Create ask pods, if the API server has none that the orders did not count."""
+        group = fleet.group
+        selector = f"{GROUP_LABEL}={group.name},{ROLE_LABEL}={ASK}"
+        listed = await self._client.request("GET", self._pods.path, params={"labelSelector": selector})
+        stored: Sequence[Mapping[str, Any]] = listed.get("items") or ()
+        await self._clear_away(stored)
+        live = {
+            p["metadata"]["uid"]
+            for p in stored
+            if not (_has_ended(p) or "deletionTimestamp" in p["metadata"])
+        }
+        if not live <= {pod.meta.uid for pod in fleet.asks}:
+            return 0
+        taken = {pod["metadata"]["name"] for pod in stored}
+        numbers = islice((n for n in count() if ask_name(group, n) not in taken), _PER_ROUND)
+        pods = (
+            self.placeholders.ask_pod(group, n, wish) for wish, n in zip(orders.ask, numbers, strict=False)
+        )
+        return sum(await _all(map(self._create, pods)))
+
+    async def _clear_away(self, stored: Iterable[Mapping[str, Any]]) -> None:
+        await _all(self._delete(p["metadata"]["name"], p["metadata"]["uid"]) for p in stored if _has_ended(p))
+
+    async def _create(self, pod: Mapping[str, Any]) -> bool:
+        return await self._write("POST", self._pods.path, pod)
+
+    async def _delete(self, name: str, uid: str) -> bool:
+        return await self._write("DELETE", self._item(name), {"preconditions": {"uid": uid}})
+
+    async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> bool:
+        """Return false if there was nothing to do."""
+        async with self._slots:
+            if not self._leading():
+                return False
+            try:
+                await self._client.request(method, path, body=body)
+            except ApiError as error:
+                if error.status != 409 and (method, error.status) != ("DELETE", 404):
+                    raise
+                return False
+        return True
+
+    def _item(self, name: str) -> str:
+        return PODS.item(self.placeholders.namespace, name)
+
+
+def is_refusal(error: ApiError) -> bool:
+    """Whether repeating a request at once would not help."""
+    return error.status in (400, 403, 404, 422)
+
+
+def _has_ended(pod: Mapping[str, Any]) -> bool:
+    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+
+
+async def _all(writes: Iterable[Awaitable[Any]]) -> list[Any]:
+    """Finish all writes, and then raise the first error. So one refused pod stops no other."""
+    results = await asyncio.gather(*writes, return_exceptions=True)
+    for result in results:
+        if isinstance(result, BaseException):
+            raise result
+    return results

@@ -1,0 +1,76 @@
+"""Plans the missing nodes again and again, in slices between the decisions of the leader."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Generator
+from functools import partial
+from typing import Final
+
+import structlog
+
+from sharing_affinity.engine import Engine
+from sharing_affinity.engine.scaling.scale_up import ScaleUp
+from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.reporting.metrics import Metrics
+
+SLICE: Final = 0.010
+"""Seconds of planning in one turn of the engine. The pause after it is as long."""
+WITH_GROUPS: Final = (0.5, 0.15)
+FOR_METRICS: Final = (10.0, 0.01)
+"""Minimum seconds between two plans, and their maximum share of the time."""
+LOOK: Final = 0.25
+
+log = structlog.get_logger("scale-up")
+
+
+class Planning:
+    """``latest`` is None until the first plan of this leader, and while its state is not reliable."""
+
+    def __init__(self, controller: Controller, metrics: Metrics, has_groups: Callable[[], bool]) -> None:
+        self._controller, self._metrics, self._has_groups = controller, metrics, has_groups
+        self.latest: ScaleUp | None = None
+
+    async def run(self) -> None:
+        """Plan until cancelled."""
+        ended, spent = float("-inf"), 0.0
+        while True:
+            await asyncio.sleep(LOOK)
+            pause, share = WITH_GROUPS if self._has_groups() else FOR_METRICS
+            if self._controller.obstacles():
+                self.latest, ended = None, float("-inf")
+            elif time.monotonic() >= ended + max(pause, spent / share):
+                try:
+                    self.latest, spent = await self._plan()
+                except Exception:
+                    # Allocation must not depend on this.
+                    log.exception("planning failed")
+                    self.latest, spent = None, 1.0
+                ended = time.monotonic()
+                if self.latest is not None:
+                    self._metrics.show_scale_up(self.latest)
+
+    async def _plan(self) -> tuple[ScaleUp | None, float]:
+        """Return a plan and the seconds that the engine needed for it."""
+        steps = await self._controller.ask(lambda engine: engine.scale_up(time.time()))
+        spent = 0.0
+        while True:
+            plan, seconds = await self._controller.ask(partial(_slice, steps))
+            spent += seconds
+            if self._controller.obstacles():
+                return None, spent
+            if plan is not None:
+                log.debug("planned", nodes=plan.nodes.total(), pods=len(plan.served), seconds=round(spent, 3))
+                return plan, spent
+            await asyncio.sleep(seconds)
+
+
+def _slice(steps: Generator[None, None, ScaleUp], _engine: Engine) -> tuple[ScaleUp | None, float]:
+    began = time.perf_counter()
+    try:
+        while time.perf_counter() < began + SLICE:
+            next(steps)
+    except StopIteration as end:
+        return end.value, time.perf_counter() - began
+    return None, time.perf_counter() - began

@@ -1,0 +1,217 @@
+"""Keeps the placeholders and the status of each node group as :mod:`steering` orders.
+
+kopf's handler starts a task for a group, because nodes, holders and plans change without an event of the
+group. The task ends when the group is gone. The garbage collector then deletes the placeholders.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import dataclass
+from typing import Any, Final
+
+import structlog
+
+from sharing_affinity.api import names
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.engine import Engine
+from sharing_affinity.engine.scaling.fleet import Fleet
+from sharing_affinity.engine.scaling.steering import Orders, Steering
+from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
+from sharing_affinity.runtime.leader.take_over import Lead
+from sharing_affinity.runtime.reporting.events import About, Recorder
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.statuses import keep_times
+from sharing_affinity.runtime.reporting.views import apply_status
+from sharing_affinity.runtime.scaling.group_status import group_status, pause_message
+from sharing_affinity.runtime.scaling.placeholder_writes import PlaceholderWrites, Problem, is_refusal
+from sharing_affinity.runtime.scaling.planning import Planning
+
+ROUND: Final = 0.25
+SHARE: Final = 0.02
+"""Minimum seconds between two rounds of a group, and their maximum share of the engine's time."""
+STATUS: Final = 1.0
+"""Minimum seconds between two writes of a status, unless it starts a pause."""
+RETRY: Final = 5.0
+RECHECK: Final = 60.0
+"""Seconds until placeholders are tried again after a refusal, and until the rights are checked again."""
+ORPHANS: Final = 15.0
+"""Seconds between two searches for placeholders without a group. A pod is deleted by the second."""
+UNKNOWN: Final = 90.0
+"""Seconds for which a task waits until the engine knows its group."""
+
+log = structlog.get_logger("node group")
+
+
+@dataclass(frozen=True, slots=True)
+class Surroundings:
+    """What the tasks of all groups use."""
+
+    client: Client
+    controller: Controller
+    lead: Lead
+    planning: Planning
+    writes: PlaceholderWrites
+    recorder: Recorder
+    metrics: Metrics
+
+
+class NodeGroups:
+    """Lives in the operator's event loop."""
+
+    def __init__(self, around: Surroundings) -> None:
+        self._around = around
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+
+    def follow(self, name: str, uid: str) -> None:
+        """Reconcile this group from now on."""
+        if uid not in self._tasks:
+            self._tasks[uid] = asyncio.create_task(self._follow(name, uid), name=f"node group {name}")
+            self._tasks[uid].add_done_callback(lambda _: self._tasks.pop(uid))
+
+    async def run(self) -> None:
+        """Plan and sweep until cancelled, and then end all tasks."""
+        try:
+            await asyncio.gather(self._around.planning.run(), self._sweep())
+        finally:
+            for task in self._tasks.values():
+                task.cancel()
+
+    async def _sweep(self) -> None:
+        """Delete placeholders that have lost their owner, as with `--cascade=orphan`. They would keep their
+        nodes for ever. A group that is created again in time adopts them."""
+        around, seen = self._around, set[str]()
+        while True:
+            await asyncio.sleep(ORPHANS)
+            if not around.controller.obstacles():
+                pods = await around.controller.ask(lambda e: e.orphans(around.writes.placeholders.namespace))
+                try:
+                    await around.writes.delete_orphans([pod for pod in pods if pod.meta.uid in seen])
+                except (ApiError, NoAnswerError) as error:
+                    log.warning("placeholders without a group not deleted", problem=str(error))
+                seen = {pod.meta.uid for pod in pods}
+
+    async def _follow(self, name: str, uid: str) -> None:
+        around, give_up = self._around, time.monotonic() + UNKNOWN
+        group: _Group | None = None
+
+        def look(engine: Engine) -> tuple[Fleet | None, float]:
+            began = time.perf_counter()
+            return engine.fleet(name, around.writes.placeholders.namespace), time.perf_counter() - began
+
+        pause = 0.0
+        while True:
+            await asyncio.sleep(pause)
+            pause = ROUND
+            if around.controller.obstacles():
+                continue
+            fleet, seconds = await around.controller.ask(look)
+            if fleet is None or fleet.group.meta.uid != uid or fleet.group.meta.deleting:
+                if group is not None or time.monotonic() > give_up:
+                    around.metrics.forget_node_group(name)
+                    return
+                continue
+            if group is None or group.term != around.lead.term:
+                group = _Group(around, around.lead.term)
+            try:
+                await group.reconcile(fleet)
+                pause = max(ROUND, seconds / SHARE)
+            except (ApiError, NoAnswerError) as error:
+                log.warning("not reconciled, trying again", group=name, problem=str(error))
+                pause = RETRY
+            except Exception:
+                # Allocation must not depend on this.
+                log.exception("reconciling failed", group=name)
+                pause = RETRY
+
+
+class _Group:
+    """One group during one term of the leader."""
+
+    def __init__(self, around: Surroundings, term: int) -> None:
+        self._around, self.term = around, term
+        self._steering = Steering()
+        self._problem: Problem | None = None
+        self._check_at = self._status_at = 0.0
+        self._written: dict[str, Any] = {}
+
+    async def reconcile(self, fleet: Fleet) -> None:
+        around, group = self._around, fleet.group
+        if time.monotonic() >= self._check_at:
+            self._note(group, await around.writes.problem(group))
+            return  # the fleet is old by now
+        plan = around.planning.latest
+        needs = plan.groups.get(group.name) if plan is not None else None
+        waiting = needs.pods if needs is not None else 0
+        orders = self._steering.review(fleet, plan, time.time())
+        if orders.failed:
+            # The pause is stored before its node is released, so that a new leader knows one of them.
+            self._tell(group, GroupReason.PAUSE_BEGUN, pause_message(group, orders.failed, orders.pause))
+            self._status_at = 0.0
+            await self._show(fleet, orders, waiting)
+        if asked := await self._carry_out(fleet, orders):
+            orders.pending += asked
+            message = f"asked for {asked} node(s); {waiting} pod(s) wait"
+            self._tell(group, GroupReason.REQUESTED, message, warning=False)
+        if needs is not None or group.unsupported:
+            await self._show(fleet, orders, waiting)
+
+    async def _carry_out(self, fleet: Fleet, orders: Orders) -> int:
+        if self._problem is not None:
+            if self._problem[0] is GroupReason.NOT_PERMITTED:
+                return 0
+            orders.keep, orders.ask = [], []  # nodes can still be released
+        try:
+            return await self._around.writes.carry_out(fleet, orders)
+        except ApiError as error:
+            if not is_refusal(error):
+                raise
+            self._note(fleet.group, (GroupReason.REFUSED, error.message))
+            return 0
+
+    def _note(self, group: NodeGroup, problem: Problem | None) -> None:
+        if problem is not None and problem != self._problem:
+            log.warning("no placeholders", group=group.name, problem=problem[1])
+        self._problem = problem
+        self._check_at = time.monotonic() + (RECHECK if problem is None else RETRY)
+
+    def _tell(self, group: NodeGroup, reason: GroupReason, message: str, *, warning: bool = True) -> None:
+        (log.warning if warning else log.info)(message, group=group.name)
+        about = About(names.NODE_GROUP_KIND, "", group.name, group.meta.uid)
+        self._around.recorder.emit(about, reason, message, warning=warning)
+
+    async def _show(self, fleet: Fleet, orders: Orders, waiting: int) -> None:
+        around, group, now = self._around, fleet.group, time.time()
+        problem = self._problem
+        if group.unsupported:
+            problem = GroupReason.UNSUPPORTED, f"this version does not support {group.unsupported[0]}"
+        status = group_status(fleet, orders, waiting, problem, now)
+        around.metrics.show_node_group(
+            group.name,
+            nodes=len(fleet.nodes),
+            asked=orders.pending,
+            waiting=waiting,
+            max_nodes=group.max_nodes,
+            paused="pausedUntil" in status,
+            ready=problem is None and "pausedUntil" not in status,
+            limited=bool(orders.denied),
+        )
+        if status == self._written or not around.lead.leading or now < self._status_at:
+            return
+        self._status_at = now + STATUS
+        try:
+            stored = await around.client.request("GET", NODE_GROUPS.item("", group.name))
+            known = (stored.get("status") or {}).get("conditions") or ()
+            timed = {**status, "conditions": keep_times(status["conditions"], known, format_time(now))}
+            await apply_status(around.client, NODE_GROUPS, group.name, timed, group.meta.uid)
+        except (ApiError, NoAnswerError) as error:
+            # Holders need their keep pods all the same.
+            log.debug("status not written", group=group.name, problem=str(error))
+            return
+        self._written = status
