@@ -2,7 +2,7 @@
 # its node group must have the label and the taint. The operator needs the right to create pause pods: see
 # docs/autoscaling.md.
 #
-#   sharing-affinity lint -f examples/node-group-cluster-autoscaler.yaml
+#   kubectl apply -f examples/node-group-cluster-autoscaler.yaml
 apiVersion: sharingaffinity.dev/v1alpha1
 kind: SharingAffinityNodeGroup
 metadata:

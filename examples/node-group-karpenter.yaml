@@ -1,7 +1,7 @@
 # Karpenter adds nodes of the NodePool "nics" for pods that wait for a NIC, and removes a node after its last holder.
 # The operator needs the right to create pause pods: see docs/autoscaling.md.
 #
-#   sharing-affinity lint -f examples/node-group-karpenter.yaml
+#   kubectl apply -f examples/node-group-karpenter.yaml
 apiVersion: sharingaffinity.dev/v1alpha1
 kind: SharingAffinityNodeGroup
 metadata:

@@ -100,6 +100,17 @@ rules:
   resources:
   - sharingaffinityslices
   - sharingaffinitydrivers
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - update
+  - patch
+  - delete
+- apiGroups:
+  - sharingaffinity.dev
+  resources:
   - sharingaffinitynodegroups
   verbs:
   - get

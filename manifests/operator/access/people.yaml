@@ -45,7 +45,11 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 rules:
   - apiGroups: [sharingaffinity.dev]
-    resources: [sharingaffinityslices, sharingaffinitydrivers, sharingaffinitynodegroups]
+    resources: [sharingaffinityslices, sharingaffinitydrivers]
+    verbs: [get, list, watch, create, update, patch, delete]
+  # A node group can cost money: see SECURITY.md.
+  - apiGroups: [sharingaffinity.dev]
+    resources: [sharingaffinitynodegroups]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitypools]

@@ -137,8 +137,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     ]
     found += [_leftover(d, Action.CONDITIONS) for d in objects[DRIVERS.kind] if d.get("status")]
     found += [_leftover(pod, Action.DISMISS) for pod in objects["Pod"] if _is_placeholder(pod)]
-    groups = await snapshot.look(client, [NODE_GROUPS], "")  # a role for an earlier version lacks them
-    found += [_leftover(group, Action.CONDITIONS) for group in groups.objects if group.get("status")]
+    found += [_leftover(g, Action.CONDITIONS) for g in await _node_groups(client) if g.get("status")]
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
     found += [_leftover(rule, Action.OPEN) for rule in objects["DeviceTaintRule"] if _fences(rule)]
     for kind, name in ((CONFIG_MAPS, policy_parameter.NAME), (LEASES, LEASE)):
@@ -149,6 +148,15 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
             if error.status != 404:
                 raise
     return found
+
+
+async def _node_groups(client: Client) -> list[dict[str, Any]]:
+    try:
+        return await snapshot.read(client, [NODE_GROUPS])
+    except ApiError as error:
+        if error.status != 403:  # a role for an earlier version lacks the kind
+            raise
+        return []
 
 
 async def fenced_devices(client: Client) -> dict[str, int]:

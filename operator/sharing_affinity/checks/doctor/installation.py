@@ -16,7 +16,7 @@ from sharing_affinity.runtime import eviction_right
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, POLICIES, Kind
+from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES, Kind
 from sharing_affinity.runtime.leader.leader_report import Leader
 
 BINDINGS: Final = Kind(
@@ -44,7 +44,9 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
     if leader.leads and eviction_right.RIGHT in leader.missing_permissions:
         found = f"the operator has --lock-preemption=evict, but it may not: {eviction_right.RIGHT}"
         yield Finding("eviction", WRONG, found, eviction_right.REMEDY)
-    missing = ", ".join(right for right in leader.missing_permissions if right != eviction_right.RIGHT)
+    # The right to node groups matters only if there is one, and its own check says so.
+    others = (right for right in leader.missing_permissions if NODE_GROUPS.resource not in right)
+    missing = ", ".join(right for right in others if right != eviction_right.RIGHT)
     if leader.leads and missing:
         found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
         yield Finding("role", WRONG, found, "apply the ClusterRole of the operator's version")
