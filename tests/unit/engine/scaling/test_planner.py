@@ -3,8 +3,8 @@
 import pytest
 from harness import objects as o
 from harness import volumes
+from harness.node_groups import POOL, TYPE, ZONE, Scaling, finish, machine, node_group
 from harness.preempting import budget
-from harness.scaling import POOL, TYPE, ZONE, Scaling, finish, machine, node_group
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Reason

@@ -1,7 +1,7 @@
 """The placeholders of a node group, from the first waiting pod to the last holder."""
 
 from harness import objects as o
-from harness.scaling import ZONE, Scaling, machine, node_group
+from harness.node_groups import ZONE, Scaling, machine, node_group
 
 from sharing_affinity.api.node_groups import Pause
 from sharing_affinity.api.placeholders import NAMESPACE
