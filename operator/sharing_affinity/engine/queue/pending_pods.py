@@ -268,10 +268,6 @@ class PendingPods:
             if group.parking.answer is not None:
                 yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
 
-    def is_refused(self, key: PodKey) -> bool:
-        group = self._group_of.get(key)
-        return group is not None and group.parking.answer is not None
-
     def undecided_since(self) -> str | None:
         """The creationTimestamp of the oldest pod that is new, or waits for an evaluation."""
         evaluating = (

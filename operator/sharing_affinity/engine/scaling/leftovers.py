@@ -6,7 +6,7 @@ device is too young. The planned pods of a node count in the real state only whi
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import NamedTuple
 
@@ -17,7 +17,7 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
-from sharing_affinity.engine.scaling.waiting import still_waits
+from sharing_affinity.engine.scaling.waiting import first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
 
@@ -35,12 +35,12 @@ class Leftovers:
         self._unfit: dict[Hashable, set[str]] = {}
         """The nodes that failed the filters, by what these filters read of a pod."""
 
-    def nodes_for(self, pod: Pod) -> list[str]:
-        """The nodes with a device that may have room, the best last. Raises `NotReady`."""
-        pod_claims = self._open(pod)
+    def nodes_for(self, pods: Iterable[Pod]) -> list[str]:
+        """The nodes with a device that may have room for equal pods, the best last. Raises `NotReady`."""
+        pod_claims = self._open(first_waiting(self._state, pods))
         if pod_claims is None:
             return []
-        unfit = self._unfit.get(_filtered_by(pod), ())
+        unfit = self._unfit.get(_filtered_by(pod_claims.pod), ())
         choice = choose(self._state, self._placer.reader, pod_claims)
         return [name for name, _ in choice.tiers(pack=True) if name not in unfit][::-1]
 
@@ -63,8 +63,8 @@ class Leftovers:
                 return True
         return False
 
-    def _open(self, pod: Pod) -> PodClaims | None:
-        pod_claims = self._placer.reader.open(pod.key)
+    def _open(self, pod: Pod | None) -> PodClaims | None:
+        pod_claims = self._placer.reader.open(pod.key) if pod is not None else None
         if not isinstance(pod_claims, PodClaims) or self._placer.extraction_problem(pod_claims):
             return None
         return pod_claims
@@ -74,7 +74,7 @@ class Leftovers:
         state = self._state
         with ExitStack() as undo:
             for pod, holds in self.planned.get(node.name, ()):
-                if still_waits(state, pod) and pod.key not in state.usage.placements():
+                if still_waits(state, pod):
                     undo.callback(state.usage.drop, pod.key)
                     state.usage.assign(pod, node.name)
                     undo.callback(state.ledger.drop, tag := f"planned/{pod.meta.uid}")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -20,6 +20,7 @@ from sharing_affinity.engine.scaling.constraints import (
 )
 from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Equipment, Sample, Samples
 from sharing_affinity.engine.scaling.showroom import DeviceSearch, Showroom
+from sharing_affinity.engine.scaling.waiting import claims_of, first_waiting
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import Demand
@@ -60,10 +61,12 @@ class Offers:
 
 
 def find_offers(
-    state: ClusterState, showroom: Showroom, samples: Samples, pod: Pod, claims: Sequence[Claim]
+    state: ClusterState, showroom: Showroom, samples: Samples, pods: Iterable[Pod]
 ) -> Offers | None:
-    """None: no node of the group can ever help. Raises `NotReady`."""
-    group, volumes = samples.group, state.storage.of(pod)
+    """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
+    if (pod := first_waiting(state, pods)) is None:
+        return None
+    group, volumes, claims = samples.group, state.storage.of(pod), list(claims_of(state, pod))
     open_claims = [claim for claim in claims if state.allocation_of(claim) is None]
     allocations = filter(None, map(state.allocation_of, claims))
     pinned = any(held.node for held in allocations) or any(state.tied_to(c, pod.key) for c in open_claims)

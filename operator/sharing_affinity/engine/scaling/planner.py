@@ -3,7 +3,7 @@
 1. an existing node (:mod:`leftovers`);
 2. a copy of a sample that other pods have opened (:mod:`copies`);
 3. a new copy, in the first node group that names its DeviceClass and is below its maximum;
-4. one node of a kind that the group has not had yet, together with all pods that need this kind.
+4. one node of a kind that the group has not had yet, together with all pods that need it (:mod:`unseen`).
 
 A pod that does not fit on an empty copy asks for nothing. Pods without a node group are planned on copies of
 any node, for `capacity` and the metrics. A plan is a generator of short steps, and the state may change
@@ -13,28 +13,28 @@ between them.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Generator, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeVar
 
-from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.api.findings import Cause
+from sharing_affinity.api import Pod
 from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.placeholders import Wish
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.scaling.constraints import Constraints, as_selector, one_of
+from sharing_affinity.engine.scaling.constraints import as_selector
 from sharing_affinity.engine.scaling.copies import Copies, Copy
 from sharing_affinity.engine.scaling.group_nodes import has_holder, members
 from sharing_affinity.engine.scaling.leftovers import Leftovers
-from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, has_rules, looks_beyond_host
+from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, has_rules
 from sharing_affinity.engine.scaling.offers import Offers, find_offers
-from sharing_affinity.engine.scaling.samples import Samples, renamed
+from sharing_affinity.engine.scaling.samples import Samples
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, Need, ScaleUp
 from sharing_affinity.engine.scaling.showroom import Showroom
-from sharing_affinity.engine.scaling.waiting import Batch, batches, claims_of, still_waits
+from sharing_affinity.engine.scaling.unseen import Unseen
+from sharing_affinity.engine.scaling.waiting import Batch, batches, claims_of, first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
 from sharing_affinity.nodes.domains import ZONE
@@ -75,74 +75,64 @@ class Planner:
         self._samples = {
             key: self._samples.get(key) or Samples(state, group) for key, group in groups.items()
         }
-        waiting, undecided = batches(state), state.pending.undecided_since()
-        parts = [
-            _Part(self._samples[key], group, GroupNeeds(group.generation)) for key, group in groups.items()
-        ]
-        for part in parts if waiting else ():
-            part.count_nodes(state, now)
+        waiting = batches(state)
+        result = ScaleUp(undecided_since=state.pending.undecided_since())
+        for group in groups.values():
+            held = (n.name for n in members(state, group) if has_holder(state, n.name)) if waiting else ()
+            result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held))
         if waiting or now >= self._refreshed_at + _IDLE_REFRESH:
             self._refreshed_at = now
-            for part in parts:
-                yield from part.samples.refresh()
-        result = ScaleUp({part.group.name: part.needs for part in parts}, undecided_since=undecided)
+            for samples in self._samples.values():
+                yield from samples.refresh()
         if waiting:
-            leftovers = Leftovers(state, self._placer, now)
-            yield from _Plan(state, parts, leftovers, self._extract, result).make(waiting)
+            plan = _Plan(state, Leftovers(state, self._placer, now), self._extract, result)
+            for key, group in groups.items():
+                needs = result.groups[group.name]
+                room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
+                plan.include(self._samples[key], needs, room)
+            yield from plan.make(waiting)
         return result
 
 
-@dataclass(slots=True)
-class _Unseen:
-    """The pods that wait for an unknown kind of node, and what each of them requests at least."""
-
-    requests: dict[str, int]
-    pods: list[Pod] = field(default_factory=list)
-
-
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class _Part:
     """A group in a plan. ``room`` is the number of nodes that it may add."""
 
     samples: Samples
-    group: NodeGroup
-    needs: GroupNeeds = field(default_factory=GroupNeeds)
-    room: int = 0
-    unseen: dict[tuple[Constraints, frozenset[str]], _Unseen] = field(default_factory=dict)
-
-    def count_nodes(self, state: ClusterState, now: float) -> None:
-        self.needs.held = frozenset(n.name for n in members(state, self.group) if has_holder(state, n.name))
-        self.room = 0 if now < self.group.pause.until else self.group.max_nodes - len(self.needs.held)
+    needs: GroupNeeds
+    room: int
+    copies: Copies
+    unseen: Unseen
 
 
 class _Plan:
     def __init__(
-        self,
-        state: ClusterState,
-        parts: Sequence[_Part],
-        leftovers: Leftovers,
-        extract: Callable[[], object],
-        result: ScaleUp,
+        self, state: ClusterState, leftovers: Leftovers, extract: Callable[[], object], result: ScaleUp
     ) -> None:
         self._state, self._leftovers, self._extract, self._result = state, leftovers, extract, result
         self._showroom, self._neighbourhood = Showroom(state), Neighbourhood(state)
-        self._parts = {part.group.name: part for part in parts}
-        self._copies: dict[str, Copies] = {}
-        self._sharing: dict[tuple[str, str], tuple[str, Copy] | None] = {}
-        """Where the claims are that several pods name. None: on an existing node."""
+        self._zones = {value for label, value in state.labelled if label == ZONE}
+        self._parts: dict[str, _Part] = {}
+        self._sharing: dict[tuple[str, str], tuple[_Part, Copy] | None] = {}
+        """Where the claims are that pods name, and so may share. None: on an existing node."""
+
+    def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
+        name = samples.group.name
+        copies = Copies(name, self._showroom, self._neighbourhood)
+        self._parts[name] = _Part(samples, needs, room, copies, Unseen(self._neighbourhood, self._zones))
 
     def make(self, waiting: Sequence[Batch]) -> Steps[None]:
         if any(has_rules(batch.pods[0]) for batch in waiting):
             yield from self._neighbourhood.detach()
         for batch in waiting:
-            pods = deque(pod for pod in batch.pods if still_waits(self._state, pod))
+            pods = deque(batch.pods)
             if not batch.certain:
                 yield from self._use_leftovers(pods)
-            if pods:
-                yield from self._add_nodes(pods)
+            if first := first_waiting(self._state, pods):
+                yield from self._add_nodes(first, pods)
             yield
-        for name, part in self._parts.items():
-            yield from self._sum_up(part, self._copies[name].all if name in self._copies else ())
+        for part in self._parts.values():
+            yield from self._sum_up(part)
         self._result.expected = set(self._leftovers.planned)
 
     def _when_ready(self, pod: Pod, compute: Callable[[], T]) -> Steps[T | None]:
@@ -161,9 +151,7 @@ class _Plan:
     def _use_leftovers(self, pods: deque[Pod]) -> Steps[None]:
         """Take the pods that fit on existing nodes out of ``pods``."""
         leftovers, state = self._leftovers, self._state
-        nodes = (
-            (yield from self._when_ready(pods[0], partial(leftovers.nodes_for, pods[0]))) if pods else None
-        )
+        nodes = yield from self._when_ready(pods[0], partial(leftovers.nodes_for, pods))
         while nodes and pods:
             pod = pods[0]
             if not still_waits(state, pod) or any(key in self._sharing for key in _named_claims(pod)):
@@ -171,107 +159,61 @@ class _Plan:
             elif (yield from self._when_ready(pod, partial(leftovers.place, pod, nodes[-1]))):
                 self._neighbourhood.count(pods.popleft(), state.nodes[nodes[-1]])
                 self._sharing |= dict.fromkeys(_named_claims(pod))
-            else:
+            elif still_waits(state, pod):
                 nodes.pop()
             yield
 
-    def _add_nodes(self, pods: deque[Pod]) -> Steps[None]:
-        state = self._state
-        first = next((pod for pod in pods if still_waits(state, pod)), pods[0])
-        claims = list(claims_of(state, first))
-        found: dict[str, Offers] = {}
-        for part in (yield from self._parts_for(claims)):
-            look = partial(find_offers, state, self._showroom, part.samples, first, claims)
+    def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
+        found: dict[_Part, Offers] = {}
+        for part in (yield from self._parts_for(first)):
+            look = partial(find_offers, self._state, self._showroom, part.samples, pods)
             if offers := (yield from self._when_ready(first, look)):
-                found[name := part.group.name] = offers
+                found[part] = offers
                 part.needs.unmatched += len(pods) * offers.unmatched
-                if name not in self._copies:
-                    self._copies[name] = Copies(name, self._showroom, self._neighbourhood)
-        candidates = ((name, copy) for name in found for copy in self._copies[name].candidates(found[name]))
+        candidates = ((part, copy) for part in found for copy in part.copies.candidates(found[part]))
         place = next(candidates, None)
         for pod in pods if found else ():
-            if not still_waits(state, pod) or self._follows_its_claim(pod, found):
+            if not still_waits(self._state, pod) or self._follows_its_claim(pod, found):
                 continue
-            while place is not None and not self._copies[place[0]].add(pod, found[place[0]], place[1]):
+            while place is not None and not place[0].copies.add(pod, found[place[0]], place[1]):
                 place = next(candidates, None)
                 yield
-            if place := place or self._open(pod, found):
+            if place := place or _open(pod, found):
                 self._sharing |= dict.fromkeys(_named_claims(pod), place)
             yield
 
-    def _parts_for(self, claims: Sequence[Claim]) -> Steps[list[_Part]]:
-        classes = {spec.device_class for c in claims for r in c.requests for _, spec in r.alternatives()}
-        if parts := [part for part in self._parts.values() if part.group.device_classes & classes]:
+    def _parts_for(self, pod: Pod) -> Steps[list[_Part]]:
+        requests = (request for claim in claims_of(self._state, pod) for request in claim.requests)
+        classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
+        if parts := [part for part in self._parts.values() if part.samples.group.device_classes & classes]:
             return parts
         if _ANY_NODE.name not in self._parts:
-            self._parts[_ANY_NODE.name] = _Part(Samples(self._state, _ANY_NODE), _ANY_NODE)
+            self.include(Samples(self._state, _ANY_NODE), GroupNeeds(), _ANY_NODE.max_nodes)
             yield from self._parts[_ANY_NODE.name].samples.refresh()
         return [self._parts[_ANY_NODE.name]]
 
-    def _follows_its_claim(self, pod: Pod, found: dict[str, Offers]) -> bool:
+    def _follows_its_claim(self, pod: Pod, found: Mapping[_Part, Offers]) -> bool:
         """A pod can only go where a claim is that it shares with a planned pod."""
         for key in _named_claims(pod):
             if key in self._sharing:
-                place = self._sharing[key]
-                if place is not None and place[0] in found:
-                    self._copies[place[0]].add(pod, found[place[0]], place[1], with_devices=False)
+                if (place := self._sharing[key]) is not None and place[0] in found:
+                    place[0].copies.add(pod, found[place[0]], place[1], with_devices=False)
                 return True
         return False
 
-    def _open(self, pod: Pod, found: dict[str, Offers]) -> tuple[str, Copy] | None:
-        for name in sorted(found, key=lambda name: len(self._copies[name].all) >= self._parts[name].room):
-            offers = found[name]
-            if (copy := self._copies[name].open(pod, offers)) is not None:
-                return name, copy
-            if name and (constraints := self._unseen_constraints(pod, offers)):
-                key, requests = (constraints, offers.short_of), dict(offers.amounts)
-                unseen = self._parts[name].unseen.setdefault(key, _Unseen(requests))
-                # If any of the pods fits on a node, the ask pod does.
-                unseen.requests = {
-                    r: min(n, requests[r]) for r, n in unseen.requests.items() if r in requests
-                }
-                unseen.pods.append(pod)
-                break
-        return None
-
-    def _unseen_constraints(self, pod: Pod, offers: Offers) -> Constraints:
-        """The constraints for an unknown kind of node that may help: with other labels, larger, or in a zone
-        that suits the pod's neighbours."""
-        if not (offers.unseen or offers.short_of or offers.by_sample):
-            return ()
-        neighbours = self._neighbourhood.around(pod)
-        if neighbours is None:
-            return offers.constraints
-
-        def suits(labels: dict[str, str]) -> bool:
-            blank = renamed(
-                Node(_ANY_NODE.meta, {**labels, **offers.group.node_selector}, (), False, {}), "?"
-            )
-            reason = neighbours.reason(blank)
-            return reason is None or reason.cause is Cause.SPREAD_LABEL
-
-        zones = {value for label, value in self._state.labelled if label == ZONE}
-        if not zones or not looks_beyond_host(pod, neighbours):
-            return offers.constraints if not offers.by_sample and suits({}) else ()
-        suitable = {zone for zone in zones if suits({ZONE: zone})}
-        suitable -= {sample.node.labels.get(ZONE) for sample in offers.by_sample}
-        if suitable == zones:
-            return offers.constraints
-        return tuple(required | one_of(ZONE, suitable) for required in offers.constraints if suitable)
-
-    def _sum_up(self, part: _Part, copies: Sequence[Copy]) -> Steps[None]:
-        needs, sized = part.needs, part.group.sizes_nodes
-        for copy in copies:
+    def _sum_up(self, part: _Part) -> Steps[None]:
+        needs, sized = part.needs, part.samples.group.sizes_nodes
+        for copy in part.copies.all:
             if self._serve(needs, copy.pods, copy.driver):
                 wish = Wish(as_selector((copy.required,)), dict(copy.requests) if sized else {})
                 needs.nodes.append(Need(wish, copy.sample.room()))
             yield
-        for (constraints, short_of), unseen in part.unseen.items():
-            if self._serve(needs, unseen.pods, ""):
-                requests = unseen.requests if sized else {}
-                needs.nodes.append(Need(Wish(as_selector(constraints), requests), requests))
-                if not short_of:
-                    needs.unseen.add(as_selector(constraints))
+        for kind in part.unseen.kinds.values():
+            if self._serve(needs, kind.pods, ""):
+                wish = Wish(as_selector(kind.constraints), kind.requests if sized else {})
+                needs.nodes.append(Need(wish, wish.requests))
+                if not kind.larger:
+                    needs.unseen.add(wish.nodes)
 
     def _serve(self, needs: GroupNeeds, pods: Sequence[Pod], driver: str) -> bool:
         """Count a node, unless its pods were placed or deleted during the plan."""
@@ -281,6 +223,16 @@ class _Plan:
             self._result.nodes[driver] += 1
             self._result.served |= dict.fromkeys(left, driver)
         return bool(left)
+
+
+def _open(pod: Pod, found: Mapping[_Part, Offers]) -> tuple[_Part, Copy] | None:
+    """Put a pod on a new copy, or else let it wait for an unseen kind of node."""
+    for part in sorted(found, key=lambda part: len(part.copies.all) >= part.room):
+        if (copy := part.copies.open(pod, found[part])) is not None:
+            return part, copy
+        if part.samples.group is not _ANY_NODE and part.unseen.add(pod, found[part]):
+            break
+    return None
 
 
 def _named_claims(pod: Pod) -> Iterator[tuple[str, str]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterator
+from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Claim, Pod
@@ -78,4 +78,9 @@ def claims_of(state: ClusterState, pod: Pod) -> Iterator[Claim]:
 
 def still_waits(state: ClusterState, pod: Pod) -> bool:
     """Pods come and go between the steps of a plan."""
-    return state.pending.is_refused(pod.key) and state.pods[pod.key].meta.uid == pod.meta.uid
+    exists = pod.key in state.pending and state.pods[pod.key].meta.uid == pod.meta.uid
+    return exists and pod.key not in state.usage.placements() and not state.is_served(pod)
+
+
+def first_waiting(state: ClusterState, pods: Iterable[Pod]) -> Pod | None:
+    return next((pod for pod in pods if still_waits(state, pod)), None)

@@ -1,0 +1,67 @@
+"""Pods that need a kind of node that their group has not had: with other labels, larger, or in a zone that
+suits their neighbours. Its devices are unknown, so all pods of one kind ask for one node together."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.meta import ObjectMeta
+from sharing_affinity.engine.scaling.constraints import Constraints, one_of
+from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, looks_beyond_host
+from sharing_affinity.engine.scaling.offers import Offers
+from sharing_affinity.nodes import Neighbours
+from sharing_affinity.nodes.domains import HOSTNAME, ZONE
+
+
+@dataclass(slots=True)
+class UnseenKind:
+    """``requests`` are the least of all pods. So if any of them fits on a node, the ask pod does."""
+
+    constraints: Constraints
+    larger: bool
+    requests: dict[str, int]
+    pods: list[Pod] = field(default_factory=list)
+
+
+class Unseen:
+    """The kinds of one group. ``zones`` are those of the cluster."""
+
+    def __init__(self, neighbourhood: Neighbourhood, zones: set[str]) -> None:
+        self._neighbourhood, self._zones = neighbourhood, zones
+        self.kinds: dict[tuple[Constraints, frozenset[str]], UnseenKind] = {}
+
+    def add(self, pod: Pod, offers: Offers) -> bool:
+        """Add a pod that fits on no copy, if another kind of node may help it."""
+        constraints, own = self._constraints(pod, offers), dict(offers.amounts)
+        if constraints:
+            new = UnseenKind(constraints, bool(offers.short_of), own)
+            kind = self.kinds.setdefault((constraints, offers.short_of), new)
+            kind.requests = {
+                name: min(amount, own[name]) for name, amount in kind.requests.items() if name in own
+            }
+            kind.pods.append(pod)
+        return bool(constraints)
+
+    def _constraints(self, pod: Pod, offers: Offers) -> Constraints:
+        if not (offers.unseen or offers.short_of or offers.by_sample):
+            return ()
+        neighbours = self._neighbourhood.around(pod)
+        if neighbours is None:
+            return offers.constraints
+        labels = dict(offers.group.node_selector)
+        if not self._zones or not looks_beyond_host(pod, neighbours):
+            return offers.constraints if not offers.by_sample and _suits(neighbours, labels) else ()
+        suitable = {zone for zone in self._zones if _suits(neighbours, {ZONE: zone, **labels})}
+        suitable -= {sample.node.labels.get(ZONE) for sample in offers.by_sample}
+        if suitable == self._zones:
+            return offers.constraints
+        return tuple(required | one_of(ZONE, suitable) for required in offers.constraints if suitable)
+
+
+def _suits(neighbours: Neighbours, labels: dict[str, str]) -> bool:
+    """Whether an empty node may do, of which only these labels are known."""
+    node = Node(ObjectMeta("", "new node", "", ""), {**labels, HOSTNAME: "new node"}, (), False, {})
+    reason = neighbours.reason(node)
+    return reason is None or reason.cause is Cause.SPREAD_LABEL
