@@ -107,6 +107,7 @@ async def beside_waiters(bench: Newcomers) -> list[str]:
     """Returns the missed targets."""
     missed = []
     async with bench.admin:
+        await bench.add_holders()
         await bench.add_waiters()
         for mode in bench.args.lock_preemption:
             with running(bench.cluster, bench.args, more=("--lock-preemption", mode)) as operator:
@@ -138,12 +139,10 @@ class Newcomers(Bench):
         )
         await self.rest()
 
-    async def add_waiters(self) -> None:
-        """Publish the devices, lock most of them, and add the pods that wait for those."""
+    async def add_holders(self) -> None:
+        """Publish the devices, and lock most of them."""
         self.shared = site = await self.site("holders", devices=DEVICES[:2])
         await self.priority_classes(*PRIORITIES)
-        for tenant in range(TENANTS):
-            await self.namespace(f"tenant-{tenant}")
 
         async def hold(number: int, node: str, device: str) -> None:
             pod = self.pod(number)
@@ -153,6 +152,18 @@ class Newcomers(Bench):
             stored = await self.admin.request("POST", site.path("pod"), body=pod)
             await self.hold(site, number, node, device, stored)
 
+        nodes = [f"node-{number:02}" for number in range(self.args.nodes) if number % 10]
+        await self.many(
+            partial(hold, number, *device)
+            for number, device in enumerate(itertools.product(nodes, DEVICES[:2]))
+        )
+
+    async def add_waiters(self) -> None:
+        """Add the pods that wait for the locked devices."""
+        site = self.shared
+        for tenant in range(TENANTS):
+            await self.namespace(f"tenant-{tenant}")
+
         async def wait(number: int) -> None:
             value = number // 5
             claim = {**self.claim(site, number), "spec": site.claim_spec(f"rare-{value}")}
@@ -160,11 +171,6 @@ class Newcomers(Bench):
             spec = {"nodeSelector": LOCKED, "priorityClassName": f"p{priority}"}
             await self.pod_with_claim(f"tenant-{value % TENANTS}", number, claim, **spec)
 
-        nodes = [f"node-{number:02}" for number in range(self.args.nodes) if number % 10]
-        await self.many(
-            partial(hold, number, *device)
-            for number, device in enumerate(itertools.product(nodes, DEVICES[:2]))
-        )
         await self.many(partial(wait, number) for number in range(self.args.waiting))
 
     async def first_pass(self, name: str) -> float:
