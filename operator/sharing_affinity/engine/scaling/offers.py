@@ -11,6 +11,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.engine.placement import filters
 from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.scaling import remote
 from sharing_affinity.engine.scaling.constraints import (
     Constraints,
     Required,
@@ -18,7 +19,7 @@ from sharing_affinity.engine.scaling.constraints import (
     first_met,
     one_of,
 )
-from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Equipment, Sample, Samples
+from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Sample, Samples, blank
 from sharing_affinity.engine.scaling.showroom import DeviceSearch, Showroom
 from sharing_affinity.engine.scaling.waiting import claims_of, first_waiting
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -49,7 +50,7 @@ class Offers:
     amounts: list[tuple[str, int]]
     by_sample: dict[Sample, Offer] = field(default_factory=dict)
     unseen: bool = False
-    """No sample meets the constraints."""
+    """No sample meets the constraints, or the pod needs no device of its node."""
     short_of: frozenset[str] = frozenset()
     """What the samples lack that have the devices, but are too small."""
     unmatched: bool = False
@@ -77,38 +78,51 @@ def find_offers(
         return None
     offers = Offers(group, constraints, sorted(Demand(pod, state.extended).amounts.items()))
     candidates = samples.matching(constraints)
-    if not candidates:
-        offers.unseen = _may_lock(state, group, open_claims)
+    far = [claim for claim in open_claims if remote.is_remote(state, claim)]
+    if far and not remote.has_room(
+        state, pod, far, candidates[0].node if candidates else blank(group.node_selector)
+    ):
+        return None
+    near = [claim for claim in open_claims if claim not in far]
+    if not near or not candidates:
+        offers.unseen = not near or _may_lock(state, group, near)
         return offers
     for sample in candidates:
         showroom.show(sample)
-    pod_claims = showroom.read(pod, open_claims)
-    if pod_claims is None:
+    if (pod_claims := showroom.read(pod, near)) is None:
         return None
-    allocated = PodClaims(pod, allocated=tuple(claim for claim in claims if claim not in open_claims))
+    pod_claims.allocated = tuple(claim for claim in claims if claim not in open_claims)
+    _try_samples(state, showroom, pod_claims, candidates, offers)
+    return offers
+
+
+def _try_samples(
+    state: ClusterState,
+    showroom: Showroom,
+    pod_claims: PodClaims,
+    candidates: Sequence[Sample],
+    offers: Offers,
+) -> None:
+    pod, volumes = pod_claims.pod, state.storage.of(pod_claims.pod)
     searches = {e: showroom.search(pod_claims, e) for e in dict.fromkeys(s.equipment for s in candidates)}
     offers.unmatched = not any(search is None or search.matches for search in searches.values())
-    alone: dict[Equipment, list[tuple[DeviceId, Hold]] | None] = {
-        equipment: search.run(showroom.ledger(equipment)) if search and pod_claims.ours else None
-        for equipment, search in searches.items()
-    }
+    alone = {e: search.run(showroom.ledger(e)) if search else None for e, search in searches.items()}
     refusing = []
     for sample in candidates:
         search, holds = searches[sample.equipment], alone[sample.equipment]
-        reason = filters.constraint(state, allocated, sample.node, volumes)
+        reason = filters.constraint(state, pod_claims, sample.node, volumes)
         # A copy has no CSINode.
         if search is None or not holds or (reason is not None and reason.cause is not Cause.NO_CSI_DRIVER):
             refusing.append(sample)
         elif (short := shortage(pod, offers.amounts, sample.node, sample.load())) is None:
-            required = first_met(sample.node.labels, constraints) or frozenset()
+            required = first_met(sample.node.labels, offers.constraints) or frozenset()
             offers.by_sample[sample] = Offer(required, search, holds)
-        elif group.sizes_nodes and short.cause is Cause.INSUFFICIENT:
+        elif offers.group.sizes_nodes and short.cause is Cause.INSUFFICIENT:
             offers.short_of |= {dict(short.names)["resource"]}
         else:
             refusing.append(sample)
     if refusing and (pins := _pins(list(offers.by_sample), refusing)):
         offers.by_sample = {s: o._replace(required=o.required | pins) for s, o in offers.by_sample.items()}
-    return offers
 
 
 def _may_lock(state: ClusterState, group: NodeGroup, claims: Sequence[Claim]) -> bool:

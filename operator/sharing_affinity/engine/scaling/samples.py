@@ -31,6 +31,7 @@ from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 K = TypeVar("K")
 INSTANCE_TYPE: Final = "node.kubernetes.io/instance-type"
 _PASSING_TAINTS: Final = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/")
+_NEW: Final = "new node"
 _REMEMBERED: Final = 64
 """Maximum number of samples of each sort in a group."""
 _STEP: Final = 100
@@ -70,6 +71,11 @@ class Sample:
 
 def renamed(node: Node, name: str) -> Node:
     return replace(node, meta=ObjectMeta("", name, name, ""), labels={**node.labels, HOSTNAME: name})
+
+
+def blank(labels: Mapping[str, str]) -> Node:
+    """A new node of which only these labels are known."""
+    return Node(ObjectMeta("", _NEW, _NEW, ""), {**labels, HOSTNAME: _NEW}, (), False, {})
 
 
 class Samples:
@@ -156,7 +162,7 @@ class Samples:
         allocatable = dict(node.allocatable)
         if self.group.name and "pods" in allocatable:
             allocatable["pods"] -= 1  # the keep pod
-        new = replace(renamed(node, "new node"), taints=taints, unschedulable=False, allocatable=allocatable)
+        new = replace(renamed(node, _NEW), taints=taints, unschedulable=False, allocatable=allocatable)
         return Sample(new, overhead, equipment, node.meta.uid)
 
     def _held_by(self, pods: Iterable[Pod]) -> Iterable[tuple[DeviceId, Hold]]:

@@ -5,14 +5,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.engine.scaling.constraints import Constraints, one_of
 from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, looks_beyond_host
 from sharing_affinity.engine.scaling.offers import Offers
+from sharing_affinity.engine.scaling.samples import blank
 from sharing_affinity.nodes import Neighbours
-from sharing_affinity.nodes.domains import HOSTNAME, ZONE
+from sharing_affinity.nodes.domains import ZONE
 
 
 @dataclass(slots=True)
@@ -61,7 +61,6 @@ class Unseen:
 
 
 def _suits(neighbours: Neighbours, labels: dict[str, str]) -> bool:
-    """Whether an empty node may do, of which only these labels are known."""
-    node = Node(ObjectMeta("", "new node", "", ""), {**labels, HOSTNAME: "new node"}, (), False, {})
-    reason = neighbours.reason(node)
+    """Whether a new node may do. It may have more labels than these."""
+    reason = neighbours.reason(blank(labels))
     return reason is None or reason.cause is Cause.SPREAD_LABEL

@@ -1,4 +1,4 @@
-"""Plans the missing nodes again and again, in slices between the decisions of the leader."""
+"""Plans the missing nodes again and again, in slices between the decisions."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 
 SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine. The pause after it is as long."""
-WITH_GROUPS: Final = (0.5, 0.15)
-FOR_METRICS: Final = (10.0, 0.01)
-"""Minimum seconds between two plans, and their maximum share of the time."""
+OFTEN: Final = (0.5, 0.15)
+RARELY: Final = (10.0, 0.01)
+"""Minimum seconds between two plans, and their maximum share of the time: for node groups, and otherwise."""
 LOOK: Final = 0.25
 
 log = structlog.get_logger("scale-up")
@@ -37,10 +37,12 @@ class Planning:
         ended, spent = float("-inf"), 0.0
         while True:
             await asyncio.sleep(LOOK)
-            pause, share = WITH_GROUPS if self._has_groups() else FOR_METRICS
-            if self._controller.obstacles():
-                self.latest, ended = None, float("-inf")
-            elif time.monotonic() >= ended + max(pause, spent / share):
+            decides = not self._controller.obstacles()
+            pause, share = OFTEN if decides and self._has_groups() else RARELY
+            if not decides:
+                self.latest = None
+            # A standby plans too, and so knows the samples when it takes over.
+            if not self._controller.blind() and time.monotonic() >= ended + max(pause, spent / share):
                 try:
                     self.latest, spent = await self._plan()
                 except Exception:
@@ -53,16 +55,15 @@ class Planning:
 
     async def _plan(self) -> tuple[ScaleUp | None, float]:
         """Return a plan and the seconds that the engine needed for it."""
+        leads = not self._controller.obstacles()
         steps = await self._controller.ask(lambda engine: engine.scale_up(time.time()))
         spent = 0.0
         while True:
             plan, seconds = await self._controller.ask(partial(_slice, steps))
             spent += seconds
-            if self._controller.obstacles():
-                return None, spent
-            if plan is not None:
-                log.debug("planned", nodes=plan.nodes.total(), pods=len(plan.served), seconds=round(spent, 3))
-                return plan, spent
+            leads = leads and not self._controller.obstacles()
+            if plan is not None or self._controller.blind():
+                return plan if leads else None, spent
             await asyncio.sleep(seconds)
 
 

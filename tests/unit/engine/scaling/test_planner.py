@@ -234,6 +234,27 @@ def test_devices_of_kube_scheduler_limit_a_node_too():
     assert len(world.wishes()) == 3
 
 
+def test_a_device_of_no_node_brings_a_node_only_for_a_pod_that_it_has_room_for():
+    fabric = o.device_slice([o.device("link", "4")], pool="fabric", allNodes=True)
+    world = Scaling(node_group(), o.node("node-a", POOL), fabric, o.metadata_slice(pool="fabric"))
+    world.want("a", **o.cpu("8"))
+    world.want("b")
+    assert world.wishes() == []
+    world.want("a", **o.cpu("1"))
+    assert [wish.requests for wish in world.wishes()] == [{"cpu": 1000}]
+
+
+def test_a_further_claim_for_a_device_of_no_node_does_not_stop_the_plan():
+    world = emptied()
+    world.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
+    world.show(o.device_slice([{"name": "gpu0"}], pool="rack", driver=GPU, allNodes=True))
+    world.show(
+        o.claim("gpu", requests=[o.request("gpu", "gpu")]), o.claim("nic", "a"), o.pod("a", ["nic", "gpu"])
+    )
+    world.run()
+    assert len(world.wishes()) == 1
+
+
 def test_pods_that_share_a_claim_need_one_node():
     world = emptied()
     world.show(o.claim("shared", "a", requests=[o.request(slots="4")]))
