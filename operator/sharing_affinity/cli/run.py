@@ -27,7 +27,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         description="Run the operator until SIGTERM or SIGINT. Durations are written like 90s, 5m or 1d; a "
         "plain number is in seconds.",
     )
-    add_process(parser, "Lease and Events")
+    add_process(parser, "the Lease")
     add = parser.add_argument
     _arguments.add_schedulers(parser)
     _arguments.add_gates(parser)

@@ -141,7 +141,7 @@ class Replica:
             self.client,
             pacer=views_pacer,
             identity=identity,
-            namespace=settings.namespace,
+            namespace="default",  # the API server takes Events about cluster-scoped objects only there
             clock=time.monotonic,
             wall=_now,
             new_id=lambda: uuid.uuid4().hex,

@@ -18,7 +18,7 @@ class Settings:
     engine: Options = field(default_factory=Options)
     kubeconfig: str | None = None
     context: str | None = None
-    #: The namespace of the Lease, and of Events about the operator.
+    #: The namespace of the Lease.
     namespace: str = "sharing-affinity-system"
     lease_name: str = "sharing-affinity-operator"
     #: Unique per process.
