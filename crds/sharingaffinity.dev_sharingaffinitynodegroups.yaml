@@ -109,25 +109,30 @@ spec:
                       - rule: self.matches('^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$')
                         message: must be a label value, with letters and digits, and with '-', '_' or '.' between them
                 tolerations:
-                  description: Tolerations for the taints of the nodes, as in a pod.
+                  description: |-
+                    Tolerations for the taints of the nodes, as in a pod. Each needs a key, and none may tolerate a node
+                    that is cordoned, not ready or being removed: such a node would count as the one that was asked for.
                   type: array
                   x-kubernetes-list-type: atomic
                   maxItems: 32
                   items:
                     type: object
+                    required: [key]
                     x-kubernetes-validations:
-                      - rule: self.?key.orValue('') != '' || self.?operator.orValue('') == 'Exists'
-                        message: set a key, or the operator Exists to tolerate all taints
                       - rule: self.?operator.orValue('') != 'Exists' || self.?value.orValue('') == ''
                         message: the operator Exists takes no value
                     properties:
                       key:
-                        description: "Key of the taint. Unset: all keys."
+                        description: Key of the taint.
                         type: string
                         maxLength: 317
                         x-kubernetes-validations:
-                          - rule: self == '' || !format.qualifiedName().validate(self).hasValue()
+                          - rule: "!format.qualifiedName().validate(self).hasValue()"
                             message: must be the key of a taint, such as example.com/nics
+                          - rule: >-
+                              !(self in ['node.kubernetes.io/unschedulable', 'node.kubernetes.io/not-ready',
+                              'karpenter.sh/disrupted', 'ToBeDeletedByClusterAutoscaler'])
+                            message: remove this toleration; with it, pause pods go to unusable nodes, and no node is added
                       operator:
                         description: Equal, the default, compares the value. Exists tolerates any value.
                         type: string

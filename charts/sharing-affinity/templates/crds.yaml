@@ -321,7 +321,9 @@ spec:
                 minimum: 1
                 type: integer
               tolerations:
-                description: Tolerations for the taints of the nodes, as in a pod.
+                description: |-
+                  Tolerations for the taints of the nodes, as in a pod. Each needs a key, and none may tolerate a node
+                  that is cordoned, not ready or being removed: such a node would count as the one that was asked for.
                 items:
                   properties:
                     effect:
@@ -332,12 +334,14 @@ spec:
                       - NoExecute
                       type: string
                     key:
-                      description: 'Key of the taint. Unset: all keys.'
+                      description: Key of the taint.
                       maxLength: 317
                       type: string
                       x-kubernetes-validations:
                       - message: must be the key of a taint, such as example.com/nics
-                        rule: self == '' || !format.qualifiedName().validate(self).hasValue()
+                        rule: '!format.qualifiedName().validate(self).hasValue()'
+                      - message: remove this toleration; with it, pause pods go to unusable nodes, and no node is added
+                        rule: '!(self in [''node.kubernetes.io/unschedulable'', ''node.kubernetes.io/not-ready'', ''karpenter.sh/disrupted'', ''ToBeDeletedByClusterAutoscaler''])'
                     operator:
                       description: Equal, the default, compares the value. Exists tolerates any value.
                       enum:
@@ -351,10 +355,10 @@ spec:
                       x-kubernetes-validations:
                       - message: must be a label value, with letters and digits, and with '-', '_' or '.' between them
                         rule: self.matches('^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$')
+                  required:
+                  - key
                   type: object
                   x-kubernetes-validations:
-                  - message: set a key, or the operator Exists to tolerate all taints
-                    rule: self.?key.orValue('') != '' || self.?operator.orValue('') == 'Exists'
                   - message: the operator Exists takes no value
                     rule: self.?operator.orValue('') != 'Exists' || self.?value.orValue('') == ''
                 maxItems: 32
