@@ -20,6 +20,9 @@ from sharing_affinity.api import (
     record,
     rollout,
 )
+from sharing_affinity.api.node_groups import parse_node_group
+from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.reader import format_time
 
 STORED = Path(__file__).parent / "stored"
 DRIVER = "nic.sharingaffinity.dev"
@@ -119,8 +122,20 @@ def test_affinity_driver():
     ]
 
 
+def test_node_group():
+    group = parse_node_group(load("8f45d1e/node-group.json"))
+    assert (group.name, group.autoscaler, group.unsupported) == ("nics", "Karpenter", ())
+    assert group.device_classes == {"shared-nic-stored.sharingaffinity.dev"}
+    assert group.node_selector == {"karpenter.sh/nodepool": "stored"}
+    assert group.tolerations == (PodToleration("example.com/nics", "Equal", "yes", "NoSchedule"),)
+    assert (group.max_nodes, group.startup_timeout) == (10, 8)
+    assert (group.pause.failures, format_time(group.pause.until)) == (1, "2026-12-25T22:17:54Z")
+
+
 @pytest.mark.parametrize(
-    "old", [*load("c90b21c/crs.json")["items"][:4], load("c6aebd8/driver.json")], ids=lambda old: old["kind"]
+    "old",
+    [*load("c90b21c/crs.json")["items"][:4], load("c6aebd8/driver.json"), load("8f45d1e/node-group.json")],
+    ids=lambda old: old["kind"],
 )
 def test_the_api_server_keeps_every_field(control_plane, old):
     path, name = f"/apis/{old['apiVersion']}/{old['kind'].lower()}s", f"stored-{old['metadata']['name']}"

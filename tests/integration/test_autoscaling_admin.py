@@ -1,12 +1,13 @@
-"""Node groups for an administrator: `doctor`, and the ways to remove their pods. No operator runs."""
+"""Node groups for an administrator: `doctor`, an upgrade, and the ways to remove their pods."""
 
 from __future__ import annotations
 
 import json
 
+import pytest
 from harness import objects as o
 from harness.health import doctor
-from harness.operator import MERGE, Site, command, eventually, install
+from harness.operator import ACCOUNT, MERGE, RBAC, Site, command, eventually, install, running
 from harness.placeholders import COMPONENT, GROUPS, PODS, allow, deployment, node_group, pods_of
 
 from e2e.cluster import wait_for
@@ -97,6 +98,36 @@ def test_doctor_follows_the_set_up(own_control_plane):
     assert findings["wrong"].endswith(
         "lack: the binding of sharing-affinity-pause-pods with the action Deny\n"
     )
+
+
+@pytest.mark.parametrize("orphaned", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_definition_and_rights_can_come_after_the_upgrade(own_control_plane, orphaned):
+    cluster, site = own_control_plane, Site(own_control_plane, "default")
+    kubeconfig, role = install(cluster), f"{RBAC}/clusterroles/{ACCOUNT}"
+    cluster.kubectl("delete", "crd", "sharingaffinitynodegroups.sharingaffinity.dev")
+    rules = [rule for rule in cluster.request("GET", role)["rules"] if "nodegroups" not in str(rule)]
+    cluster.request("PATCH", role, {"rules": rules}, content_type=MERGE)
+    site.publish(node := site.node("n1", labels={"pool": "nics"}))
+
+    with running(kubeconfig, "--fence-settle=0.2") as operator:
+        site.run("holder")
+        site.until_bound("holder")
+        assert doctor(cluster.kubeconfig)["wrong"] == {}
+
+        install(cluster)
+        allow(cluster)
+        cluster.request(
+            "POST", GROUPS, node_group(autoscaler="ClusterAutoscaler", deviceClassNames=[site.device_class])
+        )
+        (keep,) = eventually("the keep pod", lambda: cluster.request("GET", PODS)["items"], 120, operator)
+        assert keep["spec"]["nodeName"] == node
+        eventually("a ready group", lambda: doctor(cluster.kubeconfig)["wrong"] == {})
+
+        if orphaned:
+            cluster.kubectl("delete", "sang", "nics", "--cascade=orphan", timeout=120)
+            (keep,) = cluster.request("GET", PODS)["items"]
+            assert "ownerReferences" not in keep["metadata"]
+            eventually("the pod to go", lambda: not cluster.request("GET", PODS)["items"], 90, operator)
 
 
 def test_every_removal_takes_the_pods_along(own_control_plane):
