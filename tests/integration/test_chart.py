@@ -4,6 +4,8 @@ uninstalled."""
 from __future__ import annotations
 
 import base64
+import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -137,6 +139,14 @@ def test_autoscaling(helm, kubectl, home):
     flag = "--set=operator.extraArgs={--placeholder-image=pause}"
     assert "set autoscaling.image" in run(*command, flag, check=False)
     assert "/autoscaling/image" in run(*command, "--set=autoscaling.image=my pause", check=False)
+
+
+def test_the_manual_changes_the_pause_image_as_helm_does(helm, kubectl, home, tmp_path):
+    (patches,) = re.findall(r"```yaml\n(patches:.*?)```", (ROOT / "docs/install.md").read_text(), re.DOTALL)
+    overlay = os.path.relpath(ROOT / "manifests/overlays/autoscaling", tmp_path)
+    (tmp_path / "kustomization.yaml").write_text(f"resources: [{overlay}]\n{patches}")
+    values = "--set=autoscaling.enabled=true,autoscaling.image=registry.example.com/pause:3.10"
+    assert kustomized(kubectl, str(tmp_path)) == rendered(helm, values)
 
 
 def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
