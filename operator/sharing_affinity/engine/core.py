@@ -349,6 +349,10 @@ class Engine:
         """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps."""
         return self._planner.plan(now)
 
+    def queue_revision(self) -> Hashable:
+        """A value that changes with the waiting pods. While it stays, a new plan is hardly needed."""
+        return self._state.pending.revision()
+
     def scale_up_at_once(self, now: float) -> ScaleUp:
         """As :meth:`scale_up`, in one step."""
         steps = self.scale_up(now)

@@ -268,6 +268,10 @@ class PendingPods:
             if group.parking.answer is not None:
                 yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
 
+    def revision(self) -> tuple[int, int, int]:
+        """A value that changes when a pod comes or goes, is woken or gets an answer."""
+        return self._serial, len(self._places), len(self._new)
+
     def undecided_since(self) -> str | None:
         """The creationTimestamp of the oldest pod that is new, or waits for an evaluation."""
         evaluating = (

@@ -67,11 +67,7 @@ class Planner:
 
     def plan(self, now: float) -> Steps[ScaleUp]:
         state = self._state
-        groups = {
-            (group.name, group.meta.uid, group.generation): group
-            for _, group in sorted(state.node_groups.items())
-            if not group.unsupported
-        }
+        groups = {(name, g.meta.uid, g.generation): g for name, g in sorted(state.node_groups.items())}
         self._samples = {
             key: self._samples.get(key) or Samples(state, group) for key, group in groups.items()
         }
@@ -89,7 +85,8 @@ class Planner:
             for key, group in groups.items():
                 needs = result.groups[group.name]
                 room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
-                plan.include(self._samples[key], needs, room)
+                if not group.unsupported:
+                    plan.include(self._samples[key], needs, room)
             yield from plan.make(waiting)
         return result
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import count, islice
@@ -24,6 +25,9 @@ REMEDY: Final = "set the Helm value autoscaling.enabled=true, or apply manifests
 _PER_ROUND: Final = 50
 """Maximum number of pods of one kind to create in a round. So many keep pods do not delay an ask pod."""
 _AT_ONCE: Final = 8
+_AFTER_REFUSAL: Final = 5.0
+_AFTER_END: Final = 30.0
+"""Seconds until a node's keep pod is created again. A kubelet at its limit of pods ends each one at once."""
 
 Problem = tuple[GroupReason, str]
 
@@ -35,6 +39,7 @@ class PlaceholderWrites:
         self._client, self.placeholders, self._leading = client, placeholders, leading
         self._pods = replace(PODS, within=placeholders.namespace)
         self._slots = asyncio.Semaphore(_AT_ONCE)
+        self._resting: dict[str, float] = {}
 
     async def problem(self, group: NodeGroup) -> Problem | None:
         """Find out whether placeholders would be refused. Nothing is stored."""
@@ -55,9 +60,10 @@ class PlaceholderWrites:
     async def carry_out(self, fleet: Fleet, orders: Orders) -> int:
         """Return the number of new ask pods."""
         await _all(self._delete(pod.meta.name, pod.meta.uid) for pod in orders.delete)
-        keeps = (self._keep(fleet.group, node) for node in orders.keep[:_PER_ROUND])
+        self._resting = {node: until for node, until in self._resting.items() if until > time.monotonic()}
+        nodes = [node for node in orders.keep if node not in self._resting]
         try:
-            await _all(keeps)
+            await _all(self._keep(fleet.group, node) for node in nodes[:_PER_ROUND])
         finally:
             asked = await self._ask(fleet, orders) if orders.ask else 0
         return asked
@@ -72,11 +78,18 @@ class PlaceholderWrites:
 
     async def _keep(self, group: NodeGroup, node: str) -> None:
         pod = self.placeholders.keep_pod(group, node)
-        if not await self._create(pod):
-            # The watch leaves out pods that have ended, such as one that the kubelet has evicted.
-            stored = await snapshot.get(self._client, self._item(pod["metadata"]["name"]))
-            if stored is not None:
-                await self._clear_away([stored])
+        try:
+            if await self._create(pod):
+                return
+        except ApiError:
+            self._resting[node] = time.monotonic() + _AFTER_REFUSAL
+            raise
+        # The watch leaves out pods that have ended, such as one that the kubelet has evicted.
+        stored = await snapshot.get(self._client, self._item(pod["metadata"]["name"]))
+        if stored is not None and _has_ended(stored):
+            await self._clear_away([stored])
+            await self._create(pod)
+            self._resting[node] = time.monotonic() + _AFTER_END
 
     async def _ask(self, fleet: Fleet, orders: Orders) -> int:
         """Create ask pods, if the API server has none that the orders did not count."""
@@ -85,12 +98,9 @@ class PlaceholderWrites:
         listed = await self._client.request("GET", self._pods.path, params={"labelSelector": selector})
         stored: Sequence[Mapping[str, Any]] = listed.get("items") or ()
         await self._clear_away(stored)
-        live = {
-            p["metadata"]["uid"]
-            for p in stored
-            if not (_has_ended(p) or "deletionTimestamp" in p["metadata"])
-        }
-        if not live <= {pod.meta.uid for pod in fleet.asks}:
+        live = (pod["metadata"] for pod in stored if not _has_ended(pod))
+        counted = {pod.meta.uid for pod in fleet.asks}
+        if any(meta["uid"] not in counted and "deletionTimestamp" not in meta for meta in live):
             return 0
         taken = {pod["metadata"]["name"] for pod in stored}
         numbers = islice((n for n in count() if ask_name(group, n) not in taken), _PER_ROUND)

@@ -17,9 +17,11 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 
 SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine. The pause after it is as long."""
-OFTEN: Final = (0.5, 0.15)
-RARELY: Final = (10.0, 0.01)
-"""Minimum seconds between two plans, and their maximum share of the time: for node groups, and otherwise."""
+EAGERLY: Final = (0.5, 2)
+CALMLY: Final = (0.5, 20)
+RARELY: Final = (10.0, 100)
+"""The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, when
+they have not, and if no node group depends on the plan."""
 LOOK: Final = 0.25
 
 log = structlog.get_logger("scale-up")
@@ -34,22 +36,25 @@ class Planning:
 
     async def run(self) -> None:
         """Plan until cancelled."""
-        ended, spent = float("-inf"), 0.0
+        controller = self._controller
+        ended, spent, planned = float("-inf"), 0.0, None
         while True:
             await asyncio.sleep(LOOK)
-            decides = not self._controller.obstacles()
-            pause, share = OFTEN if decides and self._has_groups() else RARELY
-            if not decides:
-                self.latest = None
             # A standby plans too, and so knows the samples when it takes over.
-            if not self._controller.blind() and time.monotonic() >= ended + max(pause, spent / share):
+            pause, factor, revision = *RARELY, None
+            if controller.obstacles():
+                self.latest = None
+            elif self._has_groups():
+                revision = await controller.ask(Engine.queue_revision)
+                pause, factor = CALMLY if revision == planned and self.latest is not None else EAGERLY
+            if not controller.blind() and time.monotonic() >= ended + max(pause, spent * factor):
                 try:
                     self.latest, spent = await self._plan()
                 except Exception:
                     # Allocation must not depend on this.
                     log.exception("planning failed")
-                    self.latest, spent = None, 1.0
-                ended = time.monotonic()
+                    self.latest, spent = None, 5.0
+                ended, planned = time.monotonic(), revision
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)
 

@@ -34,8 +34,9 @@ from sharing_affinity.runtime.scaling.placeholder_writes import PlaceholderWrite
 from sharing_affinity.runtime.scaling.planning import Planning
 
 ROUND: Final = 0.25
+SLOWEST_ROUND: Final = 2.0
 SHARE: Final = 0.02
-"""Minimum seconds between two rounds of a group, and their maximum share of the engine's time."""
+"""Seconds between two rounds of a group. Within these limits, they get this share of the engine's time."""
 STATUS: Final = 1.0
 """Minimum seconds between two writes of a status, unless it starts a pause."""
 RETRY: Final = 5.0
@@ -121,7 +122,7 @@ class NodeGroups:
                 group = _Group(around, around.lead.term)
             try:
                 await group.reconcile(fleet)
-                pause = max(ROUND, seconds / SHARE)
+                pause = min(max(ROUND, seconds / SHARE), SLOWEST_ROUND)
             except (ApiError, NoAnswerError) as error:
                 log.warning("not reconciled, trying again", group=name, problem=str(error))
                 pause = RETRY
@@ -159,14 +160,14 @@ class _Group:
             orders.pending += asked
             message = f"asked for {asked} node(s); {waiting} pod(s) wait"
             self._tell(group, GroupReason.REQUESTED, message, warning=False)
-        if needs is not None or group.unsupported:
+        if needs is not None:
             await self._show(fleet, orders, waiting)
 
     async def _carry_out(self, fleet: Fleet, orders: Orders) -> int:
         if self._problem is not None:
             if self._problem[0] is GroupReason.NOT_PERMITTED:
                 return 0
-            orders.keep, orders.ask = [], []  # nodes can still be released
+            orders.ask = []  # until the next check
         try:
             return await self._around.writes.carry_out(fleet, orders)
         except ApiError as error:

@@ -262,3 +262,16 @@ def test_a_new_node_counts_for_the_need_that_fewest_nodes_satisfy():
     world.change((NAMESPACE, ask), "spec", nodeName="in-b")
     world.steer()
     assert world.asks() == others
+
+
+def test_a_group_with_an_unknown_field_asks_for_nothing_and_still_releases_nodes():
+    world = asking("abc")
+    arrive(world, "n1")
+    world.wait(10)
+    world.show(node_group(generation=2, minNodes=1))
+    world.steer()
+    assert (world.kept(), world.asks()) == ({"n1"}, [])
+    for name in world.names:
+        world.release(name)
+    world.steer()
+    assert world.kept() == set()
