@@ -17,6 +17,7 @@ from sharing_affinity.api import BadObject, Claim, DeviceClass, KubernetesVersio
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
+from sharing_affinity.engine.drains import Drains, DrainSearch
 from sharing_affinity.engine.follow_ups import FollowUps, guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
 from sharing_affinity.engine.hints import evaluated
@@ -26,8 +27,9 @@ from sharing_affinity.engine.preemption.admission import Admission
 from sharing_affinity.engine.preemption.supervisor import Supervisor
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
-from sharing_affinity.engine.reports import lock_table, mixed_keys
+from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
+from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
 from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
 from sharing_affinity.engine.scaling.planner import Planner
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
@@ -471,6 +473,18 @@ class Engine:
     def lock_table(self, pools: Iterable[PoolId] | None = None) -> tuple[PoolLocks, ...]:
         """The lock state of all affinity pools, or of some, sorted by driver and pool."""
         return lock_table.lock_table(self._state, pools)
+
+    def device_uses(self, pools: Iterable[PoolId]) -> tuple[capacity.DeviceUse, ...]:
+        """The devices of these affinity pools, with their capacity."""
+        return tuple(capacity.device_uses(self._state, pools))
+
+    def waiting_pods(self) -> Iterator[Waiting]:
+        """The refused pods by driver and cause, in steps. Events may be observed between two steps."""
+        return waiting_pods(self._state)
+
+    def drains(self, now: float, new_uuid: Callable[[], str]) -> Drains:
+        """The devices that drains would free. For commands: this may take seconds."""
+        return DrainSearch(self._state, self.extract, now, new_uuid).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
         """The devices whose confirmed holders have different keys."""

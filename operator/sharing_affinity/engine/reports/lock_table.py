@@ -157,6 +157,11 @@ def _accept(state: ClusterState, extractors: Collection[Extractor]) -> _Acceptan
     return _Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
 
 
+def accepts(state: ClusterState, pool: Pool) -> bool:
+    """Whether the extractors of a pool compile within their cost."""
+    return _accept(state, pool.extractors).accepted
+
+
 def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]:
     mixed = mixed_devices(state) if state.pool_cache.drivers else ()
     return tuple(_driver(state, name, now, mixed) for name in sorted(state.pool_cache.drivers))

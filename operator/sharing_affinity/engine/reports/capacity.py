@@ -1,0 +1,140 @@
+"""Counts devices and their capacity by what a new pod can do with them.
+
+*Stranded* capacity is free capacity that only pods with the values of its device's lock can use.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import NamedTuple
+
+from sharing_affinity.api import KeyMap, Quantity, quantity
+from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.engine.reports.lock_table import accepts
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import PoolId
+from sharing_affinity.locks import DeviceId, LockState, Occupancy
+from sharing_affinity.pools import PoolDevice
+
+
+class Availability(StrEnum):
+    CLEAN = "clean"
+    LOCKED = "locked"
+    UNUSABLE = "unusable"
+
+
+class Obstacle(StrEnum):
+    """Why a device is unusable. The first one that applies counts."""
+
+    WITHHELD_POOL = "WithheldPool"
+    UNKNOWN_LOCK = "UnknownLock"
+    CORDONED = "Cordoned"
+    TAINTED = "Tainted"
+    CORDONED_NODE = "CordonedNode"
+
+
+class Use(StrEnum):
+    """The parts of a capacity. They add up to the total."""
+
+    USED = "used"
+    STRANDED = "stranded"
+    FREE = "free"
+    UNUSABLE = "unusable"
+
+
+class DeviceUse(NamedTuple):
+    """``capacity`` has the name, the total, and the used billionths of each capacity."""
+
+    id: DeviceId
+    node: str
+    obstacle: Obstacle | None
+    occupancy: Occupancy
+    capacity: tuple[tuple[str, Quantity, int], ...] = ()
+
+    @property
+    def availability(self) -> Availability:
+        if self.obstacle is not None:
+            return Availability.UNUSABLE
+        return Availability.LOCKED if self.occupancy.holds else Availability.CLEAN
+
+    @property
+    def rest(self) -> Use:
+        """What the unused capacity is. Without affinity keys, any pod can join the holders."""
+        if self.obstacle is not None:
+            return Use.UNUSABLE
+        return Use.STRANDED if self.occupancy.keys else Use.FREE
+
+
+@dataclass(slots=True)
+class Tally:
+    """Sums over devices. ``amounts`` are billionths, by the name of the capacity."""
+
+    devices: Counter[Availability] = field(default_factory=Counter)
+    obstacles: Counter[Obstacle] = field(default_factory=Counter)
+    amounts: Counter[tuple[str, Use]] = field(default_factory=Counter)
+    forms: dict[str, quantity.Format] = field(default_factory=dict)
+
+    def amount(self, name: str, *uses: Use) -> Quantity:
+        return Quantity(sum(self.amounts[name, use] for use in uses), self.forms[name])
+
+
+def tally(devices: Iterable[DeviceUse]) -> Tally:
+    sums = Tally()
+    for device in devices:
+        sums.devices[device.availability] += 1
+        if device.obstacle is not None:
+            sums.obstacles[device.obstacle] += 1
+        for name, total, used in device.capacity:
+            sums.forms.setdefault(name, total.form)
+            sums.amounts[name, Use.USED] += used
+            sums.amounts[name, device.rest] += total.nano - used
+    return sums
+
+
+def by_lock(devices: Iterable[DeviceUse]) -> dict[tuple[str, KeyMap], list[DeviceUse]]:
+    """Group the locked devices by driver and lock."""
+    found: dict[tuple[str, KeyMap], list[DeviceUse]] = {}
+    for device in devices:
+        if device.availability is Availability.LOCKED:
+            found.setdefault((device.id[0], device.occupancy.keys), []).append(device)
+    return found
+
+
+def device_uses(state: ClusterState, pools: Iterable[PoolId]) -> Iterator[DeviceUse]:
+    """Yield the devices of these affinity pools, including held devices that are no longer published."""
+    for pool_id in pools:
+        pool = state.pools.get(pool_id)
+        if pool is not None and not pool.affinity:
+            continue
+        usable = pool is not None and pool.usable and accepts(state, pool)
+        listed = {entry.name: entry for entry in pool.listed} if pool is not None else {}
+        for name, entry in listed.items():
+            device = (*pool_id, name)
+            occupancy, node = state.ledger.occupancy(device), entry.device.node_name or entry.slice.node_name
+            obstacle = _obstacle(state, entry, occupancy, node) if usable else Obstacle.WITHHELD_POOL
+            yield DeviceUse(device, node, obstacle, occupancy, _capacity(pool_id[0], entry, occupancy))
+        held = {device for uid in state.ledger.claims_in(pool_id) for device in state.ledger.devices_of(uid)}
+        for device in sorted(d for d in held if d[:2] == pool_id and d[2] not in listed):
+            yield DeviceUse(device, "", Obstacle.UNKNOWN_LOCK, state.ledger.occupancy(device))
+
+
+def _obstacle(state: ClusterState, entry: PoolDevice, occupancy: Occupancy, node: str) -> Obstacle | None:
+    if occupancy.state is LockState.UNRECONSTRUCTABLE:
+        return Obstacle.UNKNOWN_LOCK
+    if taints := [taint.key for taint in entry.taints if taint.blocks and not taint.is_fence]:
+        return Obstacle.CORDONED if CORDON.key in taints else Obstacle.TAINTED
+    return Obstacle.CORDONED_NODE if node in state.nodes and state.nodes[node].unschedulable else None
+
+
+def _capacity(driver: str, entry: PoolDevice, occupancy: Occupancy) -> tuple[tuple[str, Quantity, int], ...]:
+    device, found = entry.device, []
+    whole = occupancy.dedicated or (occupancy.shared and not device.allow_multiple)
+    for name, capacity in (device.distinct_capacity or device.capacity).items():
+        total = capacity.value
+        # A driver may have lowered the capacity below the sum of the holders.
+        used = total.nano if whole else min(total.nano, occupancy.consumed.get(name, quantity.ZERO).nano)
+        found.append((name.removeprefix(f"{driver}/"), total, used))
+    return tuple(found)

@@ -1,0 +1,159 @@
+"""Counts the waiting pods by driver and cause, and tells a shortage from a mistake.
+
+A refused pod has a reason for each node. The node on which the pod came closest to a device decides: a pod
+that one node would take after other pods have ended waits for a shortage, whatever the other nodes say.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import Final, NamedTuple
+
+from sharing_affinity.api.findings import Actor, Cause, Finding
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import NodeVerdict, NotServed, PodKey, Reason, Unplaced
+
+
+class Category(StrEnum):
+    """What ends the wait."""
+
+    SHORTAGE = "shortage"
+    """More devices or nodes, or the end of other pods."""
+    USER = "user"
+    """A change of the pod or its claims."""
+    DRIVER = "driver"
+    ADMINISTRATOR = "administrator"
+    TRANSIENT = "transient"
+    """A moment's time."""
+
+
+class Waiting(NamedTuple):
+    """Equal pods, of which ``pod`` is one. ``driver`` is empty if it is not known."""
+
+    driver: str
+    category: Category
+    finding: Finding
+    pods: int
+    pod: PodKey
+
+
+_OF_ACTOR: Final = {
+    Actor.NOBODY: Category.SHORTAGE,
+    Actor.OWNER: Category.USER,
+    Actor.DRIVER: Category.DRIVER,
+    Actor.ADMINISTRATOR: Category.ADMINISTRATOR,
+}
+_TRANSIENT: Final = (
+    Cause.TAINTED_LATELY, Cause.COOL_DOWN, Cause.REFUSED_BEFORE, Cause.EARLIER_BINDS, Cause.FOREIGN_CLAIM,
+    Cause.UNSETTLED,
+)  # fmt: skip
+_REPELLED: Final = (Cause.POD_ANTI_AFFINITY, Cause.EXISTING_ANTI_AFFINITY, Cause.SPREAD)
+"""The pod's own rules, which a further node satisfies."""
+_NO_ROOM: Final = (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS)
+_CROWDED: Final = (*_NO_ROOM, Cause.HOST_PORTS, Cause.VOLUME_LIMIT, *_REPELLED)
+_CLOSEST_FIRST: Final = (
+    # The pod passed the checks of the node, and its claim suits a device.
+    Cause.TAINTED_LATELY, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT, Cause.TOGETHER,
+    # It passed the checks of the node.
+    Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_LOCK, Cause.UNKNOWN_LOCK, Cause.DEVICE_TAINT, Cause.NO_POOL,
+    Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.TOO_FEW, Cause.ORDINARY_CLAIMS,
+    # Only other pods keep it off the node.
+    *_CROWDED, Cause.REFUSED_BEFORE, Cause.COOL_DOWN,
+)  # fmt: skip
+_VAGUE: Final = (Cause.CLOSED, Cause.NOTHING_TO_JOIN, Cause.NO_MATCH, Cause.NODE_AFFINITY, Cause.NO_DEVICE)
+"""Reasons of nodes that were not examined, or that were never meant for the pod."""
+_RANK: Final = {
+    cause: rank
+    for rank, cause in enumerate(
+        (*_CLOSEST_FIRST, *(c for c in Cause if c not in _CLOSEST_FIRST + _VAGUE), *_VAGUE)
+    )
+}
+_NOBODY_ALLOCATES: Final = (Cause.MISSING_CLASS, Cause.NOTHING_PUBLISHED)
+"""The pod is left to kube-scheduler, which finds no device either."""
+
+
+def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
+    """Yield the refused pods by their last answer. Events may be observed between two steps."""
+    groups = [(min(pods), len(pods), answer) for answer, pods, _ in state.pending.refused()]
+    drivers = _Drivers(state)
+    for key, number, answer in groups:
+        if (finding := _decisive(answer)) is not None:
+            driver = drivers.of(key, answer, finding)
+            yield Waiting(driver, _category(answer, finding.cause, driver), finding, number, key)
+
+
+def _decisive(answer: Unplaced | NotServed) -> Finding | None:
+    """Return the reason that counts. None: the pod is kube-scheduler's, or has no real answer yet."""
+    finding = answer.finding
+    if isinstance(answer, NotServed):
+        foreign = answer.reason is Reason.NOT_OURS and finding and finding.cause not in _NOBODY_ALLOCATES
+        return None if foreign else finding
+    diagnosis = answer.diagnosis
+    reasons = [*map(_of_node, diagnosis.nodes), *(reason for reason, _ in diagnosis.rest)]
+    if not reasons:
+        return finding or (Cause.NO_DEVICE() if answer.reason is Reason.NO_NODE else None)
+    closest = min(reasons, key=lambda reason: _RANK[reason.cause])
+    if closest.cause in _CROWDED and answer.excluded.no_keys and not _awaits(answer, hints.shrunk("", ())):
+        return Cause.NO_KEYS(keys="of the driver")  # the devices of full nodes are not examined
+    return closest
+
+
+def _of_node(verdict: NodeVerdict) -> Finding:
+    """The reason of a node. Of several drivers, those with a suitable device are not to blame."""
+    served = {device.driver for device in verdict.devices if device.reason.cause is Cause.TOGETHER}
+    others = [device.reason for device in verdict.devices if device.driver not in served] if served else ()
+    return others[0] if others and verdict.reason not in others else verdict.reason
+
+
+def _awaits(answer: Unplaced | NotServed, like: hints.Hint) -> bool:
+    """Whether an event of this kind may help the pod."""
+    return any(hint[0] == like[0] for hint in answer.hints)
+
+
+def _category(answer: Unplaced | NotServed, cause: Cause, driver: str) -> Category:
+    if cause in _TRANSIENT:
+        return Category.TRANSIENT
+    if cause is Cause.NOTHING_PUBLISHED and driver:
+        return Category.USER  # the driver has devices, so the selectors are at fault
+    if cause is Cause.GANG_WITHOUT_ROOM:
+        return Category.USER  # no member was refused by nodes, so each has a problem of its own
+    if cause in _NO_ROOM and not _awaits(answer, hints.room_on("")):
+        return Category.USER  # the pod is too large for an empty node
+    return Category.SHORTAGE if cause in _REPELLED else _OF_ACTOR[cause.actor]
+
+
+class _Drivers:
+    """Finds the driver that a pod waits for."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._known: set[str] | None = None
+        self._of_class: dict[str, str] = {}
+
+    def of(self, key: PodKey, answer: Unplaced | NotServed, finding: Finding) -> str:
+        for verdict in answer.diagnosis.nodes if isinstance(answer, Unplaced) else ():
+            for device in verdict.devices:
+                if device.reason == finding:
+                    return device.driver
+        if finding.cause.actor is Actor.DRIVER and (named := dict(finding.names).get("driver")):
+            return named
+        return next(filter(None, map(self._only_driver, self._classes(key))), "")
+
+    def _classes(self, key: PodKey) -> Iterator[str]:
+        state = self._state
+        for entry in state.pods[key].claims if key in state.pods else ():
+            claim = state.claims.get((key[0], entry.claim))
+            if claim is not None and state.allocation_of(claim) is None:
+                for request in claim.requests:
+                    yield from (spec.device_class for _, spec in request.alternatives())
+
+    def _only_driver(self, name: str) -> str:
+        state = self._state
+        if name not in self._of_class and name in state.classes:
+            if self._known is None:
+                self._known = {pool.driver for pool in state.pools.values() if pool.affinity}
+            found = [d for d in self._known if state.device_index.may_match(state.classes[name], d)]
+            self._of_class[name] = found[0] if len(found) == 1 else ""
+        return self._of_class.get(name, "")

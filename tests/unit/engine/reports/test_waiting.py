@@ -1,0 +1,109 @@
+"""A shortage is told apart from the problems of users, drivers and administrators."""
+
+import pytest
+from harness import objects as o
+from harness.capacity import holder
+from harness.placeholders import node_group
+from harness.worlds import World, nics
+
+FULL = [*holder("a", "A"), *holder("b", "B", "node-a/eth2")]
+BUSY = holder("busy", "A", **o.cpu("8"))
+BROKEN = [{"key": "broken", "effect": "NoSchedule"}]
+
+
+def causes(world):
+    world.turns()
+    world.turns()
+    return [(w.driver, w.category, w.finding.cause.name, w.pods) for w in world.engine.waiting_pods()]
+
+
+def claim(subnet="C", **request):
+    return o.claim("web", subnet, requests=[o.request(**request)])
+
+
+@pytest.mark.parametrize(
+    ("cluster", "wanted", "spec", "category", "cause"),
+    [
+        (FULL, claim(), {}, "shortage", "LOCKED"),
+        ([*holder("a", "C", slots="16"), *FULL[2:]], claim(), {}, "shortage", "NO_CAPACITY"),
+        (BUSY, claim(), o.cpu("1"), "shortage", "INSUFFICIENT"),
+        # Nodes that are not meant for the pod do not outvote the one that is.
+        (
+            [*FULL, *o.equipped("b", taints=BROKEN), *o.equipped("c", taints=BROKEN)],
+            claim(),
+            {},
+            "shortage",
+            "LOCKED",
+        ),
+        (FULL, claim(None), {}, "user", "NO_KEYS"),
+        (BUSY, claim(None), o.cpu("1"), "user", "NO_KEYS"),
+        (FULL, claim(slots="17"), {}, "user", "TOO_LARGE"),
+        (FULL, claim(count=3), {}, "user", "TOO_FEW"),
+        (FULL, claim(), o.cpu("9"), "user", "INSUFFICIENT"),
+        (FULL, claim(), {"nodeSelector": {"zone": "none"}}, "user", "NODE_AFFINITY"),
+        ([], claim(selectors=[o.cel("false")]), {}, "user", "NOTHING_PUBLISHED"),
+        ([o.metadata_slice(count=3)], claim(), {}, "driver", "NO_POOL"),
+        (
+            [o.metadata_slice([{"name": "k", "expression": "object.x"}])],
+            claim(),
+            {},
+            "driver",
+            "FAILED_EXTRACTOR",
+        ),
+        ([o.node(unschedulable=True)], claim(), {}, "administrator", "UNSCHEDULABLE"),
+        ([o.device_slice([o.device("eth1", taints=BROKEN)])], claim(), {}, "administrator", "DEVICE_TAINT"),
+    ],
+)
+def test_the_closest_node_decides(cluster, wanted, spec, category, cause):
+    assert causes(nics(*cluster, wanted, o.pod("web", **spec))) == [(o.DRIVER, category, cause, 1)]
+
+
+def test_a_mistake_is_no_shortage_among_more_nodes_than_a_refusal_examines():
+    world = nics(*(raw for n in range(40) for raw in o.equipped(f"n{n}")), claim(None), o.pod("web"))
+    assert causes(world) == [(o.DRIVER, "user", "NO_KEYS", 1)]
+
+
+def test_a_pod_with_two_drivers_waits_for_the_one_without_a_device():
+    other = "other.example.com"
+    devices = [o.device(f"vf{n}", allowMultipleAllocations=False) for n in range(4)]
+    pool = o.device_slice(devices, name="other", driver=other)
+    used = [o.allocated(o.claim(f"vf{n}"), f"vf{n}", share=None, driver=other) for n in range(3)]
+    device_class = o.device_class("other", selectors=[o.cel(f'device.driver == "{other}"')])
+    both = o.claim("web", "C", requests=[o.request("vf", "other"), o.request()])
+    world = nics(*FULL, o.affinity_driver([], driver=other), pool, device_class, *used, both, o.pod("web"))
+    assert causes(world) == [(o.DRIVER, "shortage", "LOCKED", 1)]
+
+
+def test_a_new_fence_is_transient():
+    world = nics(claim(), o.pod("web"), fence_settle=100.0)
+    assert causes(world) == [(o.DRIVER, "transient", "TAINTED_LATELY", 1)]
+
+
+def test_a_node_group_without_nodes_is_a_shortage():
+    group = node_group("nics", deviceClassNames=[o.device_class()["metadata"]["name"]])
+    world = World(o.device_class(), {**group, "metadata": o.meta("nics")}, claim(), o.pod("web"))
+    assert causes(world) == [("", "shortage", "NO_GROUP_DEVICE", 1)]
+
+
+def test_a_pod_without_its_claim_has_no_driver():
+    assert causes(nics(o.pod("web"))) == [("", "user", "MISSING_CLAIM", 1)]
+
+
+def test_equal_pods_count_together_and_placed_pods_do_not():
+    world = nics(*FULL)
+    for name, subnet in (("c1", "C"), ("c2", "C"), ("fits", "A")):
+        world.add(name, subnet)
+    assert causes(world) == [(o.DRIVER, "shortage", "LOCKED", 2)]
+
+
+def test_pods_may_go_between_two_steps():
+    world = nics(*FULL)
+    for name in "cd":
+        world.show(o.claim(name, name), o.pod(name, nodeSelector={"zone": "none"}))
+    world.turns()
+    steps = world.engine.waiting_pods()
+    first = next(steps)
+    for name in "cd":
+        world.release(name)
+    assert [first.pods, *(group.pods for group in steps)] == [1, 1]
+    assert causes(world) == []
