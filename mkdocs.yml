@@ -50,6 +50,7 @@ nav:
       - Uninstall: uninstall.md
       - Move to the native feature: native.md
       - Monitoring: monitoring.md
+      - Capacity: capacity.md
       - Drain a device: drain.md
       - Security: security.md
       - Limitations: limitations.md

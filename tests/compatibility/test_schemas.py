@@ -15,6 +15,7 @@ from harness.commands import Cli
         "simulate -f FILE",
         "explain pod web -f FILE",
         "locks -f FILE",
+        "capacity -f FILE",
         "lint -f FILE",
         "eval -e string(1)",
     ],

@@ -11,18 +11,15 @@ from collections.abc import Iterable
 import prometheus_client
 from prometheus_client import CollectorRegistry, Gauge, Histogram, ProcessCollector
 
+from sharing_affinity import __version__
 from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Reason
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.runtime.kube.kinds import FEEDS
 from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.reporting.series import Series, bounded
+from sharing_affinity.runtime.reporting.capacity_metrics import CapacityMetrics
 
 PREFIX = "sharing_affinity_"
-DRIVERS = 32
-"""Maximum number of drivers with series of their own."""
-UNKNOWN_DRIVER = "(unknown)"
-"""The label for pods whose driver has no device yet."""
 
 
 class Metrics:
@@ -67,12 +64,13 @@ class Metrics:
         self.evictions = self._counter(
             "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"
         )
-        self._missing_nodes = Series(
-            self._gauge("missing_nodes", "New nodes that the waiting pods need.", "driver")
+        waits = self._histogram(
+            "pod_wait_seconds",
+            "Time from a pod's creationTimestamp until the allocations of its claims are written.",
+            (2, 5, 15, 30, 60, 120, 300, 600, 1800, 3600, 4 * 3600, 24 * 3600),
+            "driver",
         )
-        self._pods_needing_nodes = Series(
-            self._gauge("pods_needing_nodes", "Waiting pods that new nodes would serve.", "driver")
-        )
+        self.capacity = CapacityMetrics(self._gauge, waits)
         self._groups = {
             name: self._gauge(f"node_group_{name}", text, "group")
             for name, text in (
@@ -87,6 +85,9 @@ class Metrics:
         }
         self._shown_groups: set[str] = set()
         # The operator itself.
+        self._gauge("build_info", "Always 1, with the operator's version.", "version").labels(
+            __version__
+        ).set(1)
         self.leader = self._gauge("leader", "1 if this replica is the leader.")
         self.pending_pods = self._gauge("pending_pods", "Pods that wait for the operator.")
         self.parked_pods = self._gauge(
@@ -153,8 +154,8 @@ class Metrics:
     def _counter(self, name: str, text: str, *labels: str) -> prometheus_client.Counter:
         return prometheus_client.Counter(PREFIX + name, text, labels, registry=self.registry)
 
-    def _histogram(self, name: str, text: str, buckets: tuple[float, ...]) -> Histogram:
-        return Histogram(PREFIX + name, text, buckets=buckets, registry=self.registry)
+    def _histogram(self, name: str, text: str, buckets: tuple[float, ...], *labels: str) -> Histogram:
+        return Histogram(PREFIX + name, text, labels, buckets=buckets, registry=self.registry)
 
     def show_locks(self, pool: PoolId, table: Iterable[PoolLocks]) -> None:
         """Update the device gauges of a pool. An empty table means that the pool was deleted."""
@@ -185,13 +186,8 @@ class Metrics:
 
     def show_scale_up(self, plan: ScaleUp) -> None:
         """Set the missing nodes, and the pods that they would serve, by driver."""
-        pods = Counter(plan.served.values())
-        labels = bounded([*plan.nodes, *pods], DRIVERS)
-        for series, numbers in ((self._missing_nodes, plan.nodes), (self._pods_needing_nodes, pods)):
-            sums: Counter[tuple[str, ...]] = Counter()
-            for driver, number in numbers.items():
-                sums[labels[driver] or UNKNOWN_DRIVER,] += number
-            series.show(sums)
+        self.capacity.note_scale_up(plan)
+        self.capacity.show()
 
     def show_node_group(
         self,
@@ -230,6 +226,6 @@ class Metrics:
         ):
             gauge.set(0)
         self.show_parked(Counter())
-        self.show_scale_up(ScaleUp())
+        self.capacity.clear()
         for name in tuple(self._shown_groups):
             self.forget_node_group(name)

@@ -30,12 +30,15 @@ from sharing_affinity.engine import (
     SliceStatus,
     Unplaced,
 )
-from sharing_affinity.runtime.kube.kinds import CLAIMS, METADATA, PODS, Kind
-from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
+from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.runtime.kube.kinds import CLAIMS, METADATA, NODES, PODS, Kind
+from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
+from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import About, Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.statuses import failing_extractors
+from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
 """Seconds between two updates of the views."""
@@ -72,6 +75,8 @@ class Shown:
     slices: dict[str, SliceStatus | None] = field(default_factory=dict)
     waiting: Counter[Reason] = field(default_factory=Counter)
     pending: int = 0
+    devices: dict[PoolId, tuple[DeviceUse, ...]] = field(default_factory=dict)
+    causes: WaitingPods | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +85,7 @@ class Wanted:
 
     pools: tuple[PoolId, ...]
     slices: tuple[str, ...]
+    count: WaitingCount = field(default_factory=WaitingCount)
 
     def look_up(self, engine: Engine, until: float) -> Shown:
         """Ask the engine until the time is over. The next turn continues."""
@@ -88,10 +94,13 @@ class Wanted:
             if time.perf_counter() >= until:
                 break
             shown.pools[pool] = engine.lock_table([pool])
+            if shown.pools[pool]:
+                shown.devices[pool] = engine.device_uses([pool])
         for name in self.slices:
             if time.perf_counter() >= until:
                 break
             shown.slices[name] = engine.slice_status(name)
+        shown.causes = self.count.advance(engine)
         return shown
 
 
@@ -117,6 +126,8 @@ class Reporting:
         self._failing: set[str] = set()
         self._blocked: dict[PoolId, frozenset[str]] = {}
         """Unreconstructable devices that are in the log."""
+        self._cordoned: set[str] = set()
+        self._waits, self._count = Waits(), WaitingCount()
         self._looked_at = self._counted_at = 0.0
         self._fed_at = float("-inf")
         self._leads = False
@@ -125,16 +136,19 @@ class Reporting:
     # --- what has changed -----------------------------------------------------------------------------------
 
     def observed(self, kind: Kind, changes: Iterable[Change]) -> None:
-        """Note the stored conditions of pods and slices."""
-        if kind not in (PODS, METADATA):
+        """Note the stored conditions of pods and slices, and the cordons of nodes."""
+        if kind not in (PODS, METADATA, NODES):
             return
         for change in changes:
             if isinstance(change, ListBegun | ListEnded):
                 continue
-            if isinstance(change, Upsert):
+            if kind is NODES:
+                self._note_cordon(change)
+            elif isinstance(change, Upsert):
                 meta = change.raw["metadata"]
                 if kind is PODS:
                     self._conditions.observed((meta["namespace"], meta["name"]), change.raw)
+                    self._waits.observed((meta["namespace"], meta["name"]), change.raw)
                 else:
                     status = change.raw.get("status") or {}
                     self._stored[meta["name"]] = (meta["uid"], meta.get("generation", 0), status)
@@ -142,9 +156,18 @@ class Reporting:
                     self._note_failing(meta["name"], status)
             elif kind is PODS:
                 self._conditions.gone((change.namespace, change.name))
+                self._waits.gone((change.namespace, change.name))
             else:
                 self._stored.pop(change.name, None)
                 self._note_failing(change.name, {})
+
+    def _note_cordon(self, change: Upsert | Removal) -> None:
+        """Count the devices of a node again if it was cordoned or uncordoned."""
+        name = change.raw["metadata"]["name"] if isinstance(change, Upsert) else change.name
+        cordoned = isinstance(change, Upsert) and bool((change.raw.get("spec") or {}).get("unschedulable"))
+        if cordoned != (name in self._cordoned):
+            self._cordoned ^= {name}
+            self._pools.update(dict.fromkeys(self._metrics.capacity.pools_on(name)))
 
     def _note_failing(self, name: str, status: Mapping[str, Any]) -> None:
         """Count the slices with a stored condition that extractors fail."""
@@ -169,6 +192,7 @@ class Reporting:
         placed = decided.decision
         assert isinstance(placed, Placed)
         self._recorder.withdraw(placed.pod_uid)
+        self._waits.placed(placed.pod)
         self._metrics.decisions.labels("placed").inc()
         self._metrics.count_excluded(placed.excluded)
         self._metrics.compatible_reuse.inc(placed.reused)
@@ -198,7 +222,10 @@ class Reporting:
     def allocated(self, placed: Placed, decision: str) -> None:
         """All claims of the decision are written."""
         self._conditions.clear(placed.pod)
-        devices = [f"{r.driver}/{r.pool}/{r.device}" for write in placed.writes for r in write.record.results]
+        results = [result for write in placed.writes for result in write.record.results]
+        if (seconds := self._waits.allocated(placed.pod, time.time())) is not None:
+            self._metrics.capacity.count_wait((result.driver for result in results), seconds)
+        devices = [f"{r.driver}/{r.pool}/{r.device}" for r in results]
         log.info("allocated", decision=decision, pod="/".join(placed.pod), node=placed.node, devices=devices)
 
     def tell_pod(
@@ -264,6 +291,7 @@ class Reporting:
         """Another replica is the leader, and shows everything."""
         if self._leads:
             self._leads = False
+            self._count = WaitingCount()
             self._metrics.step_down()
         self._pools.clear()
         self._slices.clear()
@@ -277,7 +305,7 @@ class Reporting:
         if not views and now - self._counted_at < FIGURES:
             return None
         self._counted_at = now
-        return Wanted(tuple(self._pools) if views else (), tuple(self._slices) if views else ())
+        return Wanted(tuple(self._pools) if views else (), tuple(self._slices) if views else (), self._count)
 
     def rests(self) -> float:
         """Seconds until the next update."""
@@ -325,6 +353,7 @@ class Reporting:
             self._pools.pop(pool, None)
             self._views.show_pools([pool], table)
             self._metrics.show_locks(pool, table)
+            self._metrics.capacity.note_pool(pool, shown.devices.get(pool))
             self._warn_of_unknown_locks(pool, table)
         for name, status in shown.slices.items():
             self._slices.pop(name, None)
@@ -333,5 +362,8 @@ class Reporting:
                 self._views.show_slice(name, *stored, status)
         self._metrics.pending_pods.set(shown.pending)
         self._metrics.show_parked(shown.waiting)
+        if shown.causes is not None:
+            self._metrics.capacity.note_waiting(shown.causes)
+        self._metrics.capacity.show()
         if not self._pools and not self._slices:
             self._looked_at = self._clock()

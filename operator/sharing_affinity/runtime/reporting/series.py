@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from prometheus_client import Gauge
 
 OTHER: Final = "(other)"
-"""The label of all names beyond the bound. No driver and no capacity can have this name."""
+UNKNOWN: Final = "(unknown)"
 
 
-def bounded(names: Iterable[str], most: int) -> dict[str, str]:
-    """Return the label of each name: the first ``most`` in the alphabet are their own."""
-    return {name: name if rank < most else OTHER for rank, name in enumerate(sorted(set(names)))}
+class BoundedLabel:
+    """Gives the first ``most`` names a label value of their own. A name keeps it while it is in use."""
+
+    def __init__(self, most: int) -> None:
+        self._most = most
+        self._own: set[str] = set()
+
+    def of(self, name: str) -> str:
+        if name and len(self._own) < self._most:
+            self._own.add(name)
+        return name if name in self._own else OTHER if name else UNKNOWN
+
+    def keep(self, names: Collection[str]) -> set[str]:
+        """Free the values of all other names, and return them."""
+        freed = self._own.difference(names)
+        self._own -= freed
+        return freed
 
 
 class Series:

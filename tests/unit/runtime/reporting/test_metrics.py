@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 
+from harness.capacity import samples
 from prometheus_client import generate_latest
 
+from sharing_affinity import __version__
 from sharing_affinity.engine import Reason
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.runtime.kube.kinds import FEEDS
@@ -49,14 +51,8 @@ def test_parked_pods_are_shown_by_reason_while_leading() -> None:
         assert f"sharing_affinity_{name} 0.0" in after
 
 
-def samples(metrics, name):
-    """The values of a metric by their label values."""
-    return {
-        tuple(sample.labels.values()): sample.value
-        for family in metrics.registry.collect()
-        for sample in family.samples
-        if sample.name == f"sharing_affinity_{name}"
-    }
+def test_build_info_has_the_version() -> None:
+    assert samples(Metrics(), "build_info") == {(__version__,): 1}
 
 
 def test_missing_nodes_are_shown_by_driver_while_leading() -> None:

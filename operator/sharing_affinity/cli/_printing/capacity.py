@@ -1,0 +1,111 @@
+"""Prints the answer of ``capacity`` as tables with bars."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import accumulate
+from typing import Any, Final
+
+from sharing_affinity.api import keys, quantity
+from sharing_affinity.cli._printing import formats
+
+JSON = Mapping[str, Any]
+
+BAR: Final = 20
+LOCKS: Final = 10
+"""Maximum number of locks of a driver, except with ``-o wide``."""
+_MARKS: Final = {"locked": "#", "clean": ".", "used": "#", "stranded": "+", "free": ".", "unusable": "x"}
+_LEGEND: Final = "# locked or used   + stranded: free only for the lock's values   . free   x unusable"
+
+
+def show(content: JSON, *, wide: bool) -> None:
+    if not content["drivers"]:
+        print("no affinity pools found")
+        return
+    for driver in content["drivers"]:
+        print(f"Driver {driver['driver']}\n" if driver["driver"] else "No known driver\n")
+        if driver["driver"]:
+            formats.table("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
+        _show_locks(driver["locks"], wide)
+        _show_waiting(driver)
+        _show_drains(driver["drains"], wide)
+    if content["fittingPods"]:
+        print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
+    if not content["drainsComplete"]:
+        print("The search for drains stopped at its limit; more devices may be possible.")
+    print(formats.wrap(_LEGEND))
+
+
+def bar(parts: Mapping[str, int], total: int) -> str:
+    """Draw the parts of a total. A part above zero gets at least one mark."""
+    shown = {name: amount for name, amount in parts.items() if amount > 0}
+    rest = {"free": shown.get("free", 0) + total - sum(shown.values())}
+    shown |= rest if rest["free"] > 0 else {}
+    room = BAR - len(shown)
+    ends = [0, *((2 * room * end + total) // (2 * total) for end in accumulate(shown.values()))]
+    marks = (_MARKS[name] * (1 + ends[i + 1] - ends[i]) for i, name in enumerate(shown))
+    return f"[{''.join(marks):{BAR}}]"
+
+
+def _capacity_bar(amounts: Mapping[str, str]) -> str:
+    parts = {use: quantity.parse(amount).nano for use, amount in amounts.items()}
+    total = parts.pop("total")
+    return bar(parts, total)
+
+
+def _totals(driver: JSON) -> Iterator[tuple[str, ...]]:
+    devices = {state: driver["devices"][state] for state in ("locked", "clean", "unusable")}
+    text = ", ".join(f"{number} {state}" for state, number in devices.items())
+    if driver["unusable"]:
+        text += f" ({', '.join(f'{number} {why}' for why, number in driver['unusable'].items())})"
+    total = sum(devices.values())
+    yield "devices", str(total), bar(devices, total), text
+    for name, amounts in driver["capacity"].items():
+        text = ", ".join(f"{amount} {use}" for use, amount in amounts.items() if use != "total")
+        yield name, amounts["total"], _capacity_bar(amounts), text
+
+
+def _lock(lock: Mapping[str, str]) -> str:
+    return keys.render(keys.key_map(lock)) or "(no keys)"
+
+
+def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
+    rows: list[tuple[str, ...]] = []
+    for lock in locks if wide else locks[:LOCKS]:
+        start = (_lock(lock["lock"]), str(lock["devices"]), str(lock["claims"]))
+        for name, amounts in lock["capacity"].items():
+            rows.append((*start, name, amounts["used"], amounts["stranded"], _capacity_bar(amounts)))
+            start = ("", "", "")
+        if not lock["capacity"]:
+            rows.append((*start, "-", "-", "-", ""))
+    if rows:
+        formats.table("", ("LOCK", "DEVICES", "CLAIMS", "RESOURCE", "USED", "STRANDED", "USE"), rows)
+    if not wide and locks[LOCKS:]:
+        print(f"{len(locks) - LOCKS} more lock(s) are shown with -o wide.\n")
+
+
+def _pod(pod: JSON) -> str:
+    return f"{pod['namespace']}/{pod['name']}"
+
+
+def _show_waiting(driver: JSON) -> None:
+    rows = [(str(w["pods"]), w["category"], _pod(w["example"]), w["reason"]) for w in driver["waiting"]]
+    if rows:
+        formats.table("", ("WAITING", "CATEGORY", "EXAMPLE", "CAUSE"), rows)
+    if nodes := driver["scaleUp"]["nodes"]:
+        print(f"{nodes} more node(s) would serve {driver['scaleUp']['pods']} pod(s).\n")
+    elif not rows:
+        print("No pod waits.\n")
+    elif all(entry["category"] == "user" for entry in driver["waiting"]):
+        print("More nodes like the present ones would not help.\n")
+
+
+def _show_drains(drains: Sequence[JSON], wide: bool) -> None:
+    if not drains:
+        return
+    print(f"Drains would free {len(drains)} device(s). Run them in this order, then uncordon the devices:")
+    for drain in drains:
+        pods = [_pod(pod) for pod in drain["pods"]]
+        print(f"  # {_lock(drain['lock'])}; evicts {', '.join(pods) if wide else keys.some(pods)}")
+        print(f"  {drain['command']}")
+    print()

@@ -1,0 +1,107 @@
+"""``sharing-affinity capacity``: what each driver has left, who waits for it, and what would help."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+from sharing_affinity.command_errors import GOOD
+
+_EPILOG = """\
+examples:
+  sharing-affinity capacity                       all drivers of the cluster
+  sharing-affinity capacity --driver nic.example.com -o json
+  sharing-affinity capacity -f objects.yaml       from files, without a cluster
+
+Exit code: 0 whether or not pods wait, 2 for bad input, 3 without access to the
+cluster.
+"""
+
+
+def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    from sharing_affinity.cli import _arguments, simulate
+
+    parser = subparsers.add_parser(
+        "capacity",
+        help="show free and stranded capacity, and what waiting pods need",
+        description="Show for each driver its clean, locked and unusable devices, the capacity by lock, the "
+        "waiting pods by cause, the nodes that they need, and the devices that a drain would free. Nothing "
+        "is changed. In a cluster, the flags for decisions default to the settings of its operator.",
+        epilog=_EPILOG,
+    )
+    parser.add_argument("--driver", metavar="NAME", help="show only this DRA driver")
+    parser.add_argument(
+        "-n",
+        "--namespace",
+        help="namespace to read claims and pods from if you may not list all; with -f, that of objects that "
+        "name none",
+    )
+    _arguments.add_output(parser, wide="shows all locks, and all pods of a drain")
+    _arguments.add_files(parser, "read these files instead of a cluster", required=False)
+    simulate.add_engine(parser)
+    parser.set_defaults(scheduler_names=None, extractor_errors=None)
+    _arguments.add_lease(parser)
+    _arguments.add_cluster(parser)
+
+
+def arrange(argv: Sequence[str]) -> list[str]:
+    from sharing_affinity.cli import _arguments
+
+    return _arguments.files_first(argv)
+
+
+def run(args: argparse.Namespace) -> int:
+    from sharing_affinity.cli._printing import capacity as printing
+    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.command_errors import CommandError, suggestion
+
+    # The form "wide" would make each decision rank all nodes, as for `simulate`.
+    content = (_of_files if args.filename else _of_cluster)(
+        argparse.Namespace(**vars(args) | {"output": None})
+    )
+    if args.driver:
+        known = [entry["driver"] for entry in content["drivers"] if entry["driver"]]
+        if args.driver not in known:
+            hint = suggestion(args.driver, known)
+            raise CommandError(f'driver "{args.driver}" has no affinity pools{hint}')
+        content["drivers"] = [entry for entry in content["drivers"] if entry["driver"] == args.driver]
+    if args.output in ("json", "yaml"):
+        sys.stdout.write(formats.as_text(content, args.output))
+    else:
+        printing.show(content, wide=args.output == "wide")
+    return GOOD
+
+
+def _of_files(args: argparse.Namespace) -> dict[str, Any]:
+    """The state after all pods of the files are placed that fit."""
+    from sharing_affinity.cli import simulate
+    from sharing_affinity.inspection import capacity, controller_manager, foresight, offline
+    from sharing_affinity.manifests.documents import warn
+
+    simulation = simulate.load_files(args, simulate.options_of(args))
+    foresight.check_stored(simulation)
+    engine = offline.run(simulation).engine
+    warn(controller_manager.stalled(simulation))
+    return {**capacity.report(simulation, engine.device_uses(engine.affinity_pools())), "unseen": []}
+
+
+def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
+    from sharing_affinity.cli import _access, _live, simulate
+    from sharing_affinity.engine import Placed
+    from sharing_affinity.inspection import capacity, foresight
+    from sharing_affinity.manifests.documents import warn
+
+    simulate.options_of(args)  # a wrong flag needs no cluster
+    _, simulation, unseen = _access.ask(args, lambda client: _live.load(client, args.namespace, args))
+    _access.warn(unseen)
+    warn([simulation.outage.sentence] if simulation.outage else [])
+    engine = simulation.engine
+    # Before the decisions: they may never come true, if no operator leads or the caller cannot see nodes.
+    devices = engine.device_uses(engine.affinity_pools())
+    foresight.check_stored(simulation)
+    for decided in engine.run_until_settled(simulation.now, lambda: "assumed"):
+        if isinstance(decided.decision, Placed):
+            simulation.decisions[decided.pod] = decided.decision
+    return {**capacity.report(simulation, devices), "unseen": unseen}

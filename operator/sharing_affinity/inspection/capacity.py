@@ -1,0 +1,96 @@
+"""The answer of ``sharing-affinity capacity`` as data. `docs/schemas/capacity.schema.json` has the fields."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from itertools import count
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine import Placed
+from sharing_affinity.engine.drains import Drain
+from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
+from sharing_affinity.engine.reports.waiting import Category, Waiting
+from sharing_affinity.inspection.preemption import pod_fields
+from sharing_affinity.inspection.simulation import JSON, Simulation
+
+
+def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    """Describe each driver. The pending pods of the simulation have their decisions already."""
+    engine, now, serial = simulation.engine, simulation.now, count()
+    waiting = list(engine.waiting_pods())
+    plan = engine.scale_up_at_once(now)
+    served = Counter(plan.served.values())
+    search = engine.drains(now, lambda: f"drain-{next(serial)}")
+    names = (
+        {driver for driver, _ in engine.affinity_pools()}
+        | {group.driver for group in waiting}
+        | plan.nodes.keys()
+    )
+    drivers = []
+    for name in sorted(names, key=lambda name: (not name, name)):
+        drivers.append(
+            {
+                "driver": name or None,
+                **_devices([device for device in devices if device.id[0] == name]),
+                "waiting": _waiting(group for group in waiting if group.driver == name),
+                "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
+                "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],
+            }
+        )
+    placed = sum(isinstance(decision, Placed) for decision in simulation.decisions.values())
+    return {"drivers": drivers, "fittingPods": placed, "drainsComplete": search.complete}
+
+
+def _devices(devices: Sequence[DeviceUse]) -> JSON:
+    sums = tally(devices)
+    locks = sorted(by_lock(devices).items(), key=lambda entry: (-len(entry[1]), entry[0]))
+    return {
+        "devices": {state.value: sums.devices[state] for state in Availability},
+        "unusable": {why.value: sums.obstacles[why] for why in Obstacle if sums.obstacles[why]},
+        "capacity": _capacity(devices, Use),
+        "locks": [
+            {
+                "lock": dict(keys),
+                "devices": len(locked),
+                "claims": len({hold.uid for device in locked for hold in device.occupancy.holds}),
+                "capacity": _capacity(locked, (Use.USED, Use.STRANDED)),
+            }
+            for (_, keys), locked in locks
+        ],
+    }
+
+
+def _capacity(devices: Iterable[DeviceUse], uses: Iterable[Use]) -> JSON:
+    sums = tally(devices)
+    return {
+        name: {"total": str(sums.amount(name, *Use))} | {u.value: str(sums.amount(name, u)) for u in uses}
+        for name in sorted(sums.forms)
+    }
+
+
+def _waiting(groups: Iterable[Waiting]) -> list[JSON]:
+    """One entry for each cause. Its text is that of one pod."""
+    found: dict[tuple[Category, Cause], JSON] = {}
+    for group in sorted(groups, key=lambda group: group.pod):
+        entry = {
+            "category": group.category.value,
+            "cause": group.finding.cause.name,
+            "pods": 0,
+            "example": pod_fields(group.pod),
+            "reason": str(group.finding),
+        }
+        found.setdefault((group.category, group.finding.cause), entry)["pods"] += group.pods
+    order = list(Category)
+    return sorted(found.values(), key=lambda e: (order.index(e["category"]), -e["pods"], e["cause"]))
+
+
+def _drain(drain: Drain) -> JSON:
+    driver, pool, device = drain.device.id
+    return {
+        "pool": pool,
+        "device": device,
+        "lock": dict(drain.device.occupancy.keys),
+        "pods": [{**pod_fields(move.pod), "newNode": move.node} for move in drain.moves],
+        "command": f"sharing-affinity drain device {pool}/{device} --driver {driver}",
+    }

@@ -1,0 +1,147 @@
+"""The metrics by driver: devices, capacity, waiting pods and missing nodes.
+
+Sums follow the pools that have changed, so an update does not visit the whole cluster. The series of a driver
+go when it has neither pools nor waiting pods.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple
+
+from prometheus_client import Gauge, Histogram
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.quantity import NANO
+from sharing_affinity.engine import PoolId
+from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, tally
+from sharing_affinity.engine.reports.waiting import Category
+from sharing_affinity.engine.scaling.scale_up import ScaleUp
+from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Series
+
+DRIVERS: Final = 32
+"""Maximum number of drivers with series of their own."""
+CAPACITIES: Final = 8
+"""Maximum number of capacities of a driver. Others are left out, because their units differ."""
+
+Labels = tuple[str, ...]
+WaitingPods = Counter[tuple[str, Category, Cause]]
+"""The number of pods by driver, category and cause."""
+
+
+class _Share(NamedTuple):
+    """What a pool adds to the sums, by the name of the gauge and its labels after the driver."""
+
+    nodes: tuple[str, ...]
+    amounts: tuple[tuple[Labels, int], ...]
+
+
+class CapacityMetrics:
+    def __init__(self, gauge: Callable[..., Gauge], wait_seconds: Histogram) -> None:
+        self._series = {
+            name: Series(gauge(name, text, "driver", *labels))
+            for name, text, *labels in (
+                ("devices", "Devices by state: clean, locked or unusable.", "state"),
+                ("unusable_devices", "Devices that take no new pods, by reason.", "reason"),
+                (
+                    "capacity",
+                    "Capacity of devices in its own unit, by state: used, stranded, free or unusable.",
+                    "capacity",
+                    "state",
+                ),
+                (
+                    "waiting_pods",
+                    "Refused pods by cause and category: shortage, user, driver, administrator or transient.",
+                    "category",
+                    "cause",
+                ),
+                ("missing_nodes", "New nodes that the waiting pods need."),
+                ("pods_needing_nodes", "Waiting pods that new nodes would serve."),
+            )
+        }
+        self._wait_seconds = wait_seconds
+        self._label = BoundedLabel(DRIVERS)
+        self._pools: dict[PoolId, _Share] = {}
+        self._sums: dict[str, Counter[Labels]] = {}
+        self._waiting: WaitingPods = Counter()
+        self._missing: Counter[str] = Counter()
+        self._served: Counter[str] = Counter()
+        self._changed = False
+
+    def note_pool(self, pool: PoolId, devices: Sequence[DeviceUse] | None) -> None:
+        """Replace the share of a pool. None: the pool is gone."""
+        sums = self._sums.setdefault(pool[0], Counter())
+        if (before := self._pools.pop(pool, None)) is not None:
+            sums.subtract(dict(before.amounts))
+        if devices is not None:
+            self._pools[pool] = share = _share(devices)
+            sums.update(dict(share.amounts))
+        if not sums["pools",]:
+            del self._sums[pool[0]]
+        self._changed = True
+
+    def pools_on(self, node: str) -> list[PoolId]:
+        return [pool for pool, share in self._pools.items() if node in share.nodes]
+
+    def note_waiting(self, pods: WaitingPods) -> None:
+        self._changed |= pods != self._waiting
+        self._waiting = pods
+
+    def note_scale_up(self, plan: ScaleUp) -> None:
+        self._missing, self._served, self._changed = plan.nodes, Counter(plan.served.values()), True
+
+    def count_wait(self, drivers: Iterable[str], seconds: float) -> None:
+        for label in {self._label.of(driver) for driver in drivers}:
+            self._wait_seconds.labels(label).observe(seconds)
+
+    def clear(self) -> None:
+        self._pools, self._sums, self._waiting = {}, {}, Counter()
+        self.note_scale_up(ScaleUp())
+        self.show()
+
+    def show(self) -> None:
+        """Update the gauges with all that was noted."""
+        if not self._changed:
+            return
+        self._changed = False
+        drivers = {*self._sums, *self._missing, *self._served, *(key[0] for key in self._waiting)}
+        for gone in self._label.keep(drivers):
+            self._wait_seconds.remove(gone)
+        values: dict[str, Counter[Labels]] = {name: Counter() for name in self._series}
+        for driver in sorted(drivers):
+            label = self._label.of(driver)
+            values["missing_nodes"][label,] += self._missing[driver]
+            values["pods_needing_nodes"][label,] += self._served[driver]
+            # At zero, so that a graph shows that no pod waits.
+            values["waiting_pods"][label, Category.SHORTAGE, Cause.LOCKED.name] += 0
+            if driver in self._sums:
+                self._wait_seconds.labels(label)
+                _add_devices(values, label, self._sums[driver])
+        for (driver, category, cause), number in self._waiting.items():
+            values["waiting_pods"][self._label.of(driver), category, cause.name] += number
+        for name, series in self._series.items():
+            unit = NANO if name == "capacity" else 1
+            series.show({labels: value / unit for labels, value in values[name].items()})
+
+
+def _share(devices: Sequence[DeviceUse]) -> _Share:
+    sums = tally(devices)
+    amounts: list[tuple[Labels, int]] = [(("pools",), 1)]
+    amounts += ((("devices", state), number) for state, number in sums.devices.items())
+    amounts += ((("unusable_devices", why), number) for why, number in sums.obstacles.items())
+    amounts += ((("capacity", *key), amount) for key, amount in sums.amounts.items() if amount)
+    return _Share(tuple({device.node for device in devices}), tuple(amounts))
+
+
+def _add_devices(values: dict[str, Counter[Labels]], label: str, sums: Counter[Labels]) -> None:
+    for key in [key for key, amount in sums.items() if not amount]:
+        del sums[key]  # the names of capacities come and go as well
+    for state in Availability:
+        values["devices"][label, state] += sums["devices", state]
+    for why in Obstacle:
+        values["unusable_devices"][label, why] += sums["unusable_devices", why]
+    names = sorted({key[1] for key in sums if key[0] == "capacity"})
+    for name in names[:CAPACITIES] if label != OTHER else ():
+        for use in Use:
+            values["capacity"][label, name, use] = sums["capacity", name, use]

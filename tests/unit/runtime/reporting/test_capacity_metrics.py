@@ -1,0 +1,118 @@
+"""The metrics by driver follow the cluster, and their labels are bounded."""
+
+import pytest
+from harness import objects as o
+from harness.capacity import holder, samples
+from harness.controllers import controller
+from harness.worlds import World, nics
+from prometheus_client import generate_latest
+
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine import Changes, Decided
+from sharing_affinity.runtime.kube.kinds import NODES, PODS
+from sharing_affinity.runtime.kube.reflector import Upsert
+from sharing_affinity.runtime.reporting import capacity_metrics, reporter, waits
+from sharing_affinity.runtime.reporting.metrics import Metrics
+
+POOL = (o.DRIVER, "node-a")
+
+
+class Leader:
+    def __init__(self, world):
+        self.engine, self.metrics = world.engine, Metrics()
+        self.reporting = controller(world.engine, metrics=self.metrics).reporting
+        self.reporting.lead(self.engine.affinity_pools())
+        self.update()
+
+    def update(self, *pools):
+        self.reporting.changed(Changes(pools=frozenset(pools)))
+        self.reporting.show(self.reporting.due(busy=False).look_up(self.engine, float("inf")))
+
+    def __getitem__(self, name):
+        """The series above zero, without the driver."""
+        return {labels[1:]: value for labels, value in samples(self.metrics, name).items() if value}
+
+    @property
+    def text(self):
+        return generate_latest(self.metrics.registry).decode()
+
+
+@pytest.fixture(autouse=True)
+def always_due(monkeypatch):
+    monkeypatch.setattr(reporter, "VIEWS", 0.0)
+
+
+def test_sums_follow_the_pools_and_go_with_the_driver():
+    world = nics(*holder("a", "secret", slots="3"))
+    leader = Leader(world)
+    assert leader["devices"] == {("locked",): 1, ("clean",): 1}
+    assert leader["capacity"] == {("slots", "used"): 3, ("slots", "stranded"): 13, ("slots", "free"): 16}
+    assert "secret" not in leader.text
+
+    world.release("a")
+    leader.update(POOL)
+    assert (leader["devices"], leader["capacity"]) == ({("clean",): 2}, {("slots", "free"): 32})
+
+    for kind, _, name in [key for key in world.objects if key[0].endswith("Slice")]:
+        world.gone(kind, name)
+    leader.update(POOL)
+    assert o.DRIVER not in leader.text
+
+
+def test_the_cordon_of_a_node_counts_without_a_change_of_its_pool():
+    world = nics()
+    leader = Leader(world)
+    for cordoned, wanted in ((True, {("CordonedNode",): 2}), (False, {})):
+        world.show(node := o.node(unschedulable=cordoned))
+        leader.reporting.observed(NODES, [Upsert(node)])
+        leader.update()
+        assert leader["unusable_devices"] == wanted
+
+
+def test_waiting_pods_are_counted_in_slices_while_leading(monkeypatch):
+    monkeypatch.setattr(waits, "SLICE", 0.0)
+    world = nics(*holder("a", "A"), devices=[o.device("eth1")])
+    for name, subnet in (("b", "B"), ("c", "C"), ("keyless", None)):
+        world.add(name, subnet)
+    world.turns()
+    leader = Leader(world)
+    for _ in range(3):
+        assert leader["waiting_pods"] == {}
+        leader.update()
+    assert leader["waiting_pods"] == {("shortage", "LOCKED"): 2, ("user", "NO_KEYS"): 1}
+    leader.reporting.stand_by()
+    assert o.DRIVER not in leader.text
+
+
+def test_further_drivers_share_one_label_until_one_is_free(monkeypatch):
+    monkeypatch.setattr(capacity_metrics, "DRIVERS", 2)
+    world = World(*(o.device_slice(name=name, driver=name) for name in "abcd"))
+    leader = Leader(world)
+
+    def unusable():
+        return {key[0]: number for key, number in samples(leader.metrics, "devices").items() if number}
+
+    assert unusable() == {"a": 2, "b": 2, "(other)": 4}
+    world.gone("ResourceSlice", "a")
+    leader.update(("a", "node-a"))
+    assert unusable() == {"b": 2, "c": 2, "(other)": 2}
+
+
+def test_the_names_of_capacities_are_bounded():
+    device = o.device("eth1", capacity={f"c{n}": {"value": "1Ki"} for n in range(20)})
+    capacities = Leader(nics(devices=[device]))["capacity"]
+    assert list(capacities.values()) == [1024] * capacity_metrics.CAPACITIES
+
+
+def test_the_wait_lasts_from_creation_to_the_written_allocation(monkeypatch):
+    world = nics()
+    leader, placed = Leader(world), world.assume("web", "A")
+    pod = o.pod("web", created=format_time(world.now - 90))
+    monkeypatch.setattr(reporter.time, "time", lambda: world.now)
+    leader.reporting.observed(PODS, [Upsert(pod)])
+    # The second allocation repairs a claim of the bound pod.
+    for _ in range(2):
+        decision = leader.reporting.placed(Decided(placed.pod, placed, {}))
+        leader.reporting.observed(PODS, [Upsert({**pod, "spec": {**pod["spec"], "nodeName": "node-a"}})])
+        leader.reporting.allocated(placed, decision)
+    assert (leader["pod_wait_seconds_count"], leader["pod_wait_seconds_sum"]) == ({(): 1}, {(): 90})
