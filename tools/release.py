@@ -66,7 +66,7 @@ def write(version: str, registry: str, target: Path = TARGET) -> None:
             digest = archives.application_layout(application, tree, target / "images" / name)
             references[application.image] = f"{registry}/{name}:{version}@{digest}"
         _write_manifests(tree, references, target)
-        _write_chart(tree, version, references[images.OPERATOR], target)
+        _write_chart(tree, version, registry, references[images.OPERATOR], target)
         _run(sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(target), cwd=tree)
     _write_plugin(version, registry, target)
     notes = _notes(version, registry, references, target)
@@ -107,18 +107,23 @@ def _write_manifests(tree: Path, references: Mapping[str, str], target: Path) ->
         (target / f"{name}.yaml").write_text(text)
 
 
-def _write_chart(tree: Path, version: str, reference: str, target: Path) -> None:
+def _home(registry: str) -> str:
+    """The repository on GitHub. It is expected where the registry's path says, as for ghcr.io/OWNER/NAME."""
+    return f"https://github.com/{registry.partition('/')[2]}"
+
+
+def _write_chart(tree: Path, version: str, registry: str, reference: str, target: Path) -> None:
     repository, _, tag = reference.partition(f":{version}")
     values = tree / chart.CHART / "values.yaml"
     text = values.read_text().replace(images.OPERATOR.rpartition(":")[0], repository)
+    text = text.replace('docsUrl: ""', f'docsUrl: "{_home(registry)}/blob/v{version}/"')
     values.write_text(text.replace('tag: ""', f'tag: "{version}{tag}"', 1))
     command = [_helm(), "package", str(tree / chart.CHART), "--destination", str(target)]
     _run(*command, "--version", version, "--app-version", version)
 
 
 def _write_plugin(version: str, registry: str, target: Path) -> None:
-    """The plugin for krew: the wheel and a script that runs it. Releases of GitHub are expected where the
-    registry's path says, as for ghcr.io/OWNER/REPOSITORY."""
+    """The plugin for krew: the wheel and a script that runs it."""
     (wheel,) = target.glob("*.whl")
     archive = target / f"{PLUGIN}.tar.gz"
     buffer = io.BytesIO()
@@ -128,7 +133,7 @@ def _write_plugin(version: str, registry: str, target: Path) -> None:
             entry.size, entry.mode = len(content), 0o755
             members.addfile(entry, io.BytesIO(content))
     archive.write_bytes(gzip.compress(buffer.getvalue(), mtime=0))
-    home = f"https://github.com/{registry.partition('/')[2]}"
+    home = _home(registry)
     platform = {
         "selector": {"matchExpressions": [{"key": "os", "operator": "In", "values": ["darwin", "linux"]}]},
         "uri": f"{home}/releases/download/v{version}/{archive.name}",

@@ -31,6 +31,17 @@ pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 PORT = 9090
 PROCESSES = 5
 """Two operators, two webhooks, a driver."""
+GROUP = {
+    "apiVersion": "sharingaffinity.dev/v1alpha1",
+    "kind": "SharingAffinityNodeGroup",
+    "metadata": {"name": "dashboard"},
+    "spec": {
+        "autoscaler": "Karpenter",
+        "deviceClassNames": ["none"],
+        "nodeSelector": {"a": "b"},
+        "maxNodes": 0,
+    },
+}
 
 
 class Prometheus:
@@ -103,9 +114,11 @@ def product(two_nodes: Cluster) -> Iterator[AsPods]:
     try:
         made.driver("--fence-settle=1")
         made.operators(*STEADY_LEASE, "--fence-settle=1")
+        two_nodes.apply(GROUP)
         two_nodes.kubectl("apply", "-f", str(MANIFESTS / "monitoring/service.yaml"))
         yield made
     finally:
+        two_nodes.kubectl("delete", "sharingaffinitynodegroup", "dashboard", "--ignore-not-found")
         made.stop()
 
 

@@ -118,6 +118,37 @@ SharingAffinityCertificateExpires is silent after 2h
     sharing_affinity_webhook_certificate_expiry_timestamp_seconds 5000000x200
 SharingAffinityPrepareRejected fires after 12m
     affinity_driver_affinity_rejections_total{driver="d",key="subnet"} 0x9 1x9
+SharingAffinityShortage fires after 40m: its cause changes
+    sharing_affinity_leader{instance="a"} 1x60
+    sharing_affinity_waiting_pods{instance="a",driver="d",category="shortage",cause="LOCKED"} 3x20 0x40
+    sharing_affinity_waiting_pods{instance="a",driver="d",category="shortage",cause="NO_CAPACITY"} _x21 3x40
+SharingAffinityShortage is silent after 40m: a claim is wrong
+    sharing_affinity_leader{instance="a"} 1x60
+    sharing_affinity_waiting_pods{instance="a",driver="d",category="shortage",cause="LOCKED"} 0x60
+    sharing_affinity_waiting_pods{instance="a",driver="d",category="user",cause="NO_KEYS"} 3x60
+SharingAffinityShortage is silent after 40m: new nodes came each time
+    sharing_affinity_leader{instance="a"} 1x60
+    sharing_affinity_waiting_pods{instance="a",driver="d",category="shortage",cause="LOCKED"} 3x15 0x5 3x40
+SharingAffinityNodeGroupPaused fires after 10m
+    sharing_affinity_node_group_paused{group="nics"} 0x5 1x15
+SharingAffinityNodeGroupPaused is silent after 10m: the pause has ended
+    sharing_affinity_node_group_paused{group="nics"} 1x5 0x15
+SharingAffinityNodeGroupNotReady fires after 15m: only another group is paused
+    sharing_affinity_node_group_ready{group="nics"} 0x20
+    sharing_affinity_node_group_paused{group="nics"} 0x20
+    sharing_affinity_node_group_paused{group="gpus"} 1x20
+SharingAffinityNodeGroupNotReady is silent after 15m: a pause has its own alert
+    sharing_affinity_node_group_ready{group="nics"} 0x20
+    sharing_affinity_node_group_paused{group="nics"} 1x20
+SharingAffinityNodeGroupAtMaximum fires after 20m
+    sharing_affinity_node_group_limited{group="nics"} 1x30
+    sharing_affinity_node_group_waiting_pods{group="nics"} 4x30
+SharingAffinityNodeGroupAtMaximum is silent after 20m: the nodes are on their way
+    sharing_affinity_node_group_limited{group="nics"} 0x30
+    sharing_affinity_node_group_waiting_pods{group="nics"} 4x30
+SharingAffinityNodeGroupAtMaximum is silent after 20m: no pod waits
+    sharing_affinity_node_group_limited{group="nics"} 1x30
+    sharing_affinity_node_group_waiting_pods{group="nics"} 0x30
 """
 """For each alert: when it fires or not, and the series that decide that, in promtool's notation."""
 

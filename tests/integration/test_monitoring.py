@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import re
+import subprocess
 
 from harness import monitoring, operator, webhook
 from harness.operator import Site, eventually
 from prometheus_client import generate_latest
 
 from affinity_driver.metrics import Metrics as DriverMetrics
+from e2e import helm
 from e2e.cluster import Cluster
+from tools import chart
 
 #: KEP-5981, "Are there any missing metrics": the names exactly.
 KEP = {
@@ -33,6 +36,11 @@ BOUNDED = {
     "phase": "phases of a prepared claim",
     "key": "affinity keys the driver declares itself",
     "resource": "kinds of objects the driver writes",
+    "state": "states of devices, and of their capacity",
+    "capacity": "a bounded number of the names that drivers publish",
+    "category": "who ends the wait of a pod",
+    "cause": "causes of refusals",
+    "version": "the operator's own",
     "le": "buckets",
 }
 
@@ -105,10 +113,23 @@ def test_every_alert_has_a_summary_and_a_runbook() -> None:
     for rule in monitoring.rules():
         if "alert" in rule:
             assert rule["labels"]["severity"] in ("info", "warning", "critical"), rule["alert"]
-            assert rule["annotations"].keys() == {"summary", "description", "runbook"}, rule["alert"]
+            assert rule["annotations"].keys() == {"summary", "description", "runbook", "runbook_url"}, rule[
+                "alert"
+            ]
             anchor = rule["alert"].lower()
-            assert rule["annotations"]["runbook"] == f"docs/troubleshooting.md#{anchor}"
+            for name in ("runbook", "runbook_url"):
+                assert rule["annotations"][name] == f"docs/troubleshooting.md#{anchor}"
             assert f"\n### {rule['alert']}\n" in guide, rule["alert"]
+
+
+def test_the_chart_makes_full_addresses_of_the_runbooks() -> None:
+    command = [str(helm.program()), "template", str(chart.ROOT / chart.CHART), "--kube-version=1.37.0"]
+    command.append("--set=monitoring.enabled=true,monitoring.docsUrl=https://example.com/v1/")
+    rendered = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
+    links = {
+        f"https://example.com/v1/{r['annotations']['runbook']}" for r in monitoring.rules() if "alert" in r
+    }
+    assert set(re.findall(r'runbook_url: "(.*)"', rendered)) == links
 
 
 def test_every_panel_has_a_description() -> None:

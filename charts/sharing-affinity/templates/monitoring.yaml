@@ -817,13 +817,743 @@ data:
           }
         },
         {
+          "id": 30,
+          "type": "row",
+          "title": "Capacity",
+          "collapsed": false,
+          "gridPos": {
+            "x": 0,
+            "y": 13,
+            "w": 24,
+            "h": 1
+          },
+          "panels": []
+        },
+        {
+          "id": 31,
+          "type": "timeseries",
+          "title": "Devices by driver",
+          "description": "Unusable devices are cordoned or tainted, have an unknown lock, or belong to a withheld pool or a cordoned node.",
+          "gridPos": {
+            "x": 0,
+            "y": 14,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (driver, state) (sharing_affinity_devices and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}driver}}: {{ "{{" }}state}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": [
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: clean/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "green"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: locked/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "orange"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: unusable/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "red"
+                    }
+                  }
+                ]
+              }
+            ]
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 32,
+          "type": "timeseries",
+          "title": "Use of capacity",
+          "description": "Stranded capacity is free, but only for pods with the values of its lock. sharing-affinity capacity shows the locks, and what a drain would free.",
+          "gridPos": {
+            "x": 8,
+            "y": 14,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (driver, capacity, state) (sharing_affinity_capacity and on (instance) sharing_affinity_leader == 1) / on (driver, capacity) group_left () sum by (driver, capacity) (sharing_affinity_capacity and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}driver}} {{ "{{" }}capacity}}: {{ "{{" }}state}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "percentunit",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never"
+              },
+              "min": 0,
+              "max": 1
+            },
+            "overrides": [
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: free/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "green"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: used/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "blue"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: stranded/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "orange"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: unusable/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "red"
+                    }
+                  }
+                ]
+              }
+            ]
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 33,
+          "type": "timeseries",
+          "title": "Why pods wait",
+          "description": "A shortage ends with more devices or nodes. The categories user, driver and administrator name who has to act.",
+          "gridPos": {
+            "x": 16,
+            "y": 14,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (driver, category, cause) (sharing_affinity_waiting_pods and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}driver}}: {{ "{{" }}category}} ({{ "{{" }}cause}})",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": [
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: shortage/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "orange"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: user/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "purple"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: driver/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "red"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: administrator/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "red"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: transient/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "blue"
+                    }
+                  }
+                ]
+              }
+            ]
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 34,
+          "type": "timeseries",
+          "title": "Missing nodes",
+          "description": "The new nodes that waiting pods need, and the pods that they would serve.",
+          "gridPos": {
+            "x": 0,
+            "y": 22,
+            "w": 12,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (driver) (sharing_affinity_missing_nodes and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}driver}}: nodes",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "B",
+              "expr": "max by (driver) (sharing_affinity_pods_needing_nodes and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}driver}}: pods",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 35,
+          "type": "timeseries",
+          "title": "Waiting time",
+          "description": "From the creation of a pod until its allocations are written. Pods that still wait are not included.",
+          "gridPos": {
+            "x": 12,
+            "y": 22,
+            "w": 12,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "histogram_quantile(0.5, sum by (driver, le) (rate(sharing_affinity_pod_wait_seconds_bucket[$__rate_interval])))",
+              "legendFormat": "{{ "{{" }}driver}}: median",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "B",
+              "expr": "histogram_quantile(0.99, sum by (driver, le) (rate(sharing_affinity_pod_wait_seconds_bucket[$__rate_interval])))",
+              "legendFormat": "{{ "{{" }}driver}}: 99%",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never"
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 36,
+          "type": "row",
+          "title": "Node groups",
+          "collapsed": false,
+          "gridPos": {
+            "x": 0,
+            "y": 30,
+            "w": 24,
+            "h": 1
+          },
+          "panels": []
+        },
+        {
+          "id": 37,
+          "type": "timeseries",
+          "title": "Nodes of groups",
+          "description": "The nodes of each SharingAffinityNodeGroup, those that it has asked its autoscaler for, and its maxNodes.",
+          "gridPos": {
+            "x": 0,
+            "y": 31,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group) (sharing_affinity_node_group_nodes)",
+              "legendFormat": "{{ "{{" }}group}}: nodes",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "B",
+              "expr": "max by (group) (sharing_affinity_node_group_asked_nodes)",
+              "legendFormat": "{{ "{{" }}group}}: asked for",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "C",
+              "expr": "max by (group) (sharing_affinity_node_group_max_nodes)",
+              "legendFormat": "{{ "{{" }}group}}: maximum",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": [
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: nodes/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "green"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: asked/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "orange"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: maximum/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "red"
+                    }
+                  }
+                ]
+              }
+            ]
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 38,
+          "type": "timeseries",
+          "title": "Pods that wait for a group",
+          "description": "Pods that a new node of the group would serve.",
+          "gridPos": {
+            "x": 8,
+            "y": 31,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group) (sharing_affinity_node_group_waiting_pods)",
+              "legendFormat": "{{ "{{" }}group}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 39,
+          "type": "timeseries",
+          "title": "Problems of groups",
+          "description": "1 while a group is not ready, paused, or at its maximum. kubectl describe sang says why.",
+          "gridPos": {
+            "x": 16,
+            "y": 31,
+            "w": 8,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "1 - max by (group) (sharing_affinity_node_group_ready)",
+              "legendFormat": "{{ "{{" }}group}}: not ready",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "B",
+              "expr": "max by (group) (sharing_affinity_node_group_paused)",
+              "legendFormat": "{{ "{{" }}group}}: paused",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "C",
+              "expr": "max by (group) (sharing_affinity_node_group_limited)",
+              "legendFormat": "{{ "{{" }}group}}: at maximum",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0,
+              "decimals": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
           "id": 11,
           "type": "row",
           "title": "Decisions and writes",
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 13,
+            "y": 39,
             "w": 24,
             "h": 1
           },
@@ -836,7 +1566,7 @@ data:
           "description": "Decisions about pods, by result. The operator can decide about a pod several times.",
           "gridPos": {
             "x": 0,
-            "y": 14,
+            "y": 40,
             "w": 8,
             "h": 8
           },
@@ -1015,7 +1745,7 @@ data:
           "description": "Time for one decision, without the write.",
           "gridPos": {
             "x": 8,
-            "y": 14,
+            "y": 40,
             "w": 8,
             "h": 8
           },
@@ -1075,7 +1805,7 @@ data:
           "description": "Left: evaluations. Right: the share of devices that a claim could not use because it sets no key. If this share stays high, the extractors may read the wrong field.",
           "gridPos": {
             "x": 16,
-            "y": 14,
+            "y": 40,
             "w": 8,
             "h": 8
           },
@@ -1187,7 +1917,7 @@ data:
           "description": "Writes of allocations, by outcome, and released allocations. For the red ones, look at the log of the operator.",
           "gridPos": {
             "x": 0,
-            "y": 22,
+            "y": 48,
             "w": 8,
             "h": 8
           },
@@ -1345,7 +2075,7 @@ data:
           "description": "Time from a decision to the end of its write.",
           "gridPos": {
             "x": 8,
-            "y": 22,
+            "y": 48,
             "w": 8,
             "h": 8
           },
@@ -1405,7 +2135,7 @@ data:
           "description": "Errors in the last hour. All values should be zero. The alerts of the same names say what to do.",
           "gridPos": {
             "x": 16,
-            "y": 22,
+            "y": 48,
             "w": 8,
             "h": 8
           },
@@ -1546,7 +2276,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 30,
+            "y": 56,
             "w": 24,
             "h": 1
           },
@@ -1559,7 +2289,7 @@ data:
           "description": "Time since the last message of the API server, by kind. After 100 s (--stale-after), the operator allocates nothing.",
           "gridPos": {
             "x": 0,
-            "y": 31,
+            "y": 57,
             "w": 8,
             "h": 8
           },
@@ -1630,7 +2360,7 @@ data:
           "description": "Longest time that an operator was blocked. Above 1 s, it needs more CPU.",
           "gridPos": {
             "x": 8,
-            "y": 31,
+            "y": 57,
             "w": 8,
             "h": 8
           },
@@ -1681,7 +2411,7 @@ data:
           "description": "Resident memory of operators and webhooks.",
           "gridPos": {
             "x": 16,
-            "y": 31,
+            "y": 57,
             "w": 8,
             "h": 8
           },
@@ -1732,7 +2462,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 39,
+            "y": 65,
             "w": 24,
             "h": 1
           },
@@ -1745,7 +2475,7 @@ data:
           "description": "Answers of the webhook about SharingAffinitySlices.",
           "gridPos": {
             "x": 0,
-            "y": 40,
+            "y": 66,
             "w": 6,
             "h": 8
           },
@@ -1828,7 +2558,7 @@ data:
           "description": "Time of the webhook to check one slice.",
           "gridPos": {
             "x": 6,
-            "y": 40,
+            "y": 66,
             "w": 6,
             "h": 8
           },
@@ -1879,7 +2609,7 @@ data:
           "description": "Claims that drivers prepared and unprepared, by outcome. Incompatible and rejected: the device is in use with another value.",
           "gridPos": {
             "x": 12,
-            "y": 40,
+            "y": 66,
             "w": 12,
             "h": 8
           },
@@ -2062,7 +2792,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 48,
+            "y": 74,
             "w": 24,
             "h": 1
           },
@@ -2075,7 +2805,7 @@ data:
           "description": "Devices that are kept for a waiting pod. Always 0 without --lock-preemption. sharing-affinity locks names the pods.",
           "gridPos": {
             "x": 0,
-            "y": 49,
+            "y": 75,
             "w": 8,
             "h": 8
           },
@@ -2128,7 +2858,7 @@ data:
           "description": "Devices that were closed, and plans that ended before their pod got its devices. If most end as stalled, the holders do not leave, and closing does not help.",
           "gridPos": {
             "x": 8,
-            "y": 49,
+            "y": 75,
             "w": 8,
             "h": 8
           },
@@ -2189,7 +2919,7 @@ data:
           "description": "Requests to evict a holder. Refused: usually by a PodDisruptionBudget. Failed: the log of the operator has the answer of the API server.",
           "gridPos": {
             "x": 16,
-            "y": 49,
+            "y": 75,
             "w": 8,
             "h": 8
           },
@@ -2304,6 +3034,7 @@ spec:
       annotations:
         description: Delete the pods that use these devices, or go back to the old extractors.
         runbook: docs/troubleshooting.md#sharingaffinityunreconstructabledevices
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityunreconstructabledevices" | quote }}
         summary: '{{ "{{" }} $value }} devices take no new claims because the keys of their holders are unknown or differ'
       expr: min_over_time(sharing_affinity:unreconstructable_devices:max[6h]) > 0 and sharing_affinity:unreconstructable_devices:max >= 0.9 * max_over_time(sharing_affinity:unreconstructable_devices:max[1d])
       for: 30m
@@ -2313,6 +3044,7 @@ spec:
       annotations:
         description: An extractor may return different values for equal settings.
         runbook: docs/troubleshooting.md#sharingaffinityconflictswithoutreuse
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityconflictswithoutreuse" | quote }}
         summary: Many devices are locked to other values, and no claim joins a lock
       expr: sum(rate(sharing_affinity_lock_conflict_total[30m])) > 3 * sum(rate(sharing_affinity_lock_conflict_total[1d])) and sum(rate(sharing_affinity_compatible_reuse_total[1h])) == 0
       for: 1h
@@ -2322,6 +3054,7 @@ spec:
       annotations:
         description: Users may write a version of the configuration that the extractors do not know.
         runbook: docs/troubleshooting.md#sharingaffinitynokeysextracted
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitynokeysextracted" | quote }}
         summary: More claims than usual do not set an affinity key
       expr: sum(rate(sharing_affinity_no_keys_extracted_total[30m])) > 0.01 and sum(rate(sharing_affinity_no_keys_extracted_total[30m])) > 3 * sum(rate(sharing_affinity_no_keys_extracted_total[1d]))
       for: 30m
@@ -2329,8 +3062,9 @@ spec:
         severity: warning
     - alert: SharingAffinityPodsPending
       annotations:
-        description: Run sharing-affinity explain pods -A to see why.
+        description: Run sharing-affinity capacity to tell a shortage from mistakes in pods and claims.
         runbook: docs/troubleshooting.md#sharingaffinitypodspending
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitypodspending" | quote }}
         summary: '{{ "{{" }} $value }} pods wait for shared devices, more than in the week before'
       expr: quantile_over_time(0.95, sharing_affinity:pending_pods:max[2h]) > 1.5 * quantile_over_time(0.95, sharing_affinity:pending_pods:max[7d]) and quantile_over_time(0.95, sharing_affinity:pending_pods:max[2h]) > 5
       for: 1h
@@ -2340,6 +3074,7 @@ spec:
       annotations:
         description: Check if the CPU of the operator is throttled.
         runbook: docs/troubleshooting.md#sharingaffinitydecisionsslow
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitydecisionsslow" | quote }}
         summary: The operator needs {{ "{{" }} $value | humanizeDuration }} to decide about a pod (99th percentile)
       expr: sharing_affinity:decision_seconds:p99 > 0.1
       for: 15m
@@ -2349,6 +3084,7 @@ spec:
       annotations:
         description: The last line of its log has the cause.
         runbook: docs/troubleshooting.md#sharingaffinityrestarts
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityrestarts" | quote }}
         summary: '{{ "{{" }} $labels.instance }} has restarted {{ "{{" }} $value }} times in half an hour'
       expr: changes(process_start_time_seconds{job="sharing-affinity-metrics"}[30m]) > 2
       labels:
@@ -2359,6 +3095,7 @@ spec:
       annotations:
         description: Run sharing-affinity locks, and delete the pods of the claims that it names first.
         runbook: docs/troubleshooting.md#sharingaffinitymixedkeys
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitymixedkeys" | quote }}
         summary: Pods with different settings share {{ "{{" }} $value }} devices
       expr: max(sharing_affinity_mixed_devices) > 0
       for: 1m
@@ -2368,6 +3105,7 @@ spec:
       annotations:
         description: New pods wait for shared devices. Running pods continue.
         runbook: docs/troubleshooting.md#sharingaffinitynoleader
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitynoleader" | quote }}
         summary: No operator allocates devices
       expr: (sum(sharing_affinity_leader) or vector(0)) < 1
       for: 2m
@@ -2377,6 +3115,7 @@ spec:
       annotations:
         description: Pods with different settings could get one device. Scale the Deployment to one replica.
         runbook: docs/troubleshooting.md#sharingaffinitytwoleaders
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitytwoleaders" | quote }}
         summary: '{{ "{{" }} $value }} operators are leaders at the same time'
       expr: sum(sharing_affinity_leader) > 1
       for: 1m
@@ -2386,6 +3125,7 @@ spec:
       annotations:
         description: The operator allocates nothing until this is solved. /readyz shows the error.
         runbook: docs/troubleshooting.md#sharingaffinityfeedstale
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityfeedstale" | quote }}
         summary: '{{ "{{" }} $labels.instance }} gets no updates about {{ "{{" }} $labels.kind }} objects'
       expr: sharing_affinity_feed_fresh == 0
       for: 5m
@@ -2395,6 +3135,7 @@ spec:
       annotations:
         description: The log of the operator has the answers of the API server.
         runbook: docs/troubleshooting.md#sharingaffinitywritesfail
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitywritesfail" | quote }}
         summary: 'The API server does not accept allocations: {{ "{{" }} $labels.outcome }}'
       expr: sum by (outcome) (rate(sharing_affinity_claim_writes_total{outcome=~"rejected|forbidden|unknown"}[10m])) > 0
       for: 10m
@@ -2404,6 +3145,7 @@ spec:
       annotations:
         description: Run sharing-affinity doctor. The log of the operator has the answers of the API server.
         runbook: docs/troubleshooting.md#sharingaffinityevictionsfail
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityevictionsfail" | quote }}
         summary: The operator cannot evict holders for pods of higher priority
       expr: sum(increase(sharing_affinity_evictions_total{outcome="failed"}[1h])) > 10 and sum(increase(sharing_affinity_evictions_total{outcome="evicted"}[1h])) == 0
       for: 5m
@@ -2413,6 +3155,7 @@ spec:
       annotations:
         description: Report a bug with the log of the operator.
         runbook: docs/troubleshooting.md#sharingaffinityauditdifference
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityauditdifference" | quote }}
         summary: The operator corrected an error in its memory
       expr: increase(sharing_affinity_audit_differences_total[1h]) > 0
       labels:
@@ -2421,6 +3164,7 @@ spec:
       annotations:
         description: Report a bug with the Events of such a pod.
         runbook: docs/troubleshooting.md#sharingaffinitylatewakeups
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitylatewakeups" | quote }}
         summary: Pods got their devices later than possible
       expr: increase(sharing_affinity_late_wakeups_total[1h]) > 5
       labels:
@@ -2429,6 +3173,7 @@ spec:
       annotations:
         description: The condition ExtractorsHealthy of these objects names the extractors.
         runbook: docs/troubleshooting.md#sharingaffinityextractorsfail
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityextractorsfail" | quote }}
         summary: The extractors of {{ "{{" }} $value }} SharingAffinitySlices or SharingAffinityDrivers fail on claims
       expr: max(sharing_affinity_failing_slices) > 0 or max(sharing_affinity_failing_drivers) > 0
       for: 5m
@@ -2438,6 +3183,7 @@ spec:
       annotations:
         description: The operator ignores these objects. Its log names them.
         runbook: docs/troubleshooting.md#sharingaffinityobjectsrefused
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityobjectsrefused" | quote }}
         summary: The operator cannot read some {{ "{{" }} $labels.kind }} objects
       expr: sum by (kind) (increase(sharing_affinity_refused_objects_total[1h])) > 0
       labels:
@@ -2446,6 +3192,7 @@ spec:
       annotations:
         description: Use sharing-affinity explain instead.
         runbook: docs/troubleshooting.md#sharingaffinityeventsdropped
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityeventsdropped" | quote }}
         summary: Some Events about pods are missing
       expr: sum(increase(sharing_affinity_events_dropped_total[1h])) > 100
       labels:
@@ -2454,6 +3201,7 @@ spec:
       annotations:
         description: Raise the CPU request of the process.
         runbook: docs/troubleshooting.md#sharingaffinityloopheld
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityloopheld" | quote }}
         summary: '{{ "{{" }} $labels.instance }} was blocked for {{ "{{" }} $value | humanizeDuration }}'
       expr: max_over_time(sharing_affinity_loop_lag_seconds[5m]) > 1
       for: 15m
@@ -2463,6 +3211,7 @@ spec:
       annotations:
         description: The webhook could not renew it. Its log says why.
         runbook: docs/troubleshooting.md#sharingaffinitycertificateexpires
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitycertificateexpires" | quote }}
         summary: The webhook certificate of {{ "{{" }} $labels.instance }} expires in {{ "{{" }} $value | humanizeDuration }}
       expr: sharing_affinity_webhook_certificate_expiry_timestamp_seconds - time() < 7 * 86400
       for: 1h
@@ -2472,8 +3221,51 @@ spec:
       annotations:
         description: Compare the driver's checks with its extractors. Do not turn sharing affinity off.
         runbook: docs/troubleshooting.md#sharingaffinitypreparerejected
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitypreparerejected" | quote }}
         summary: Driver {{ "{{" }} $labels.driver }} refused a claim, because its device has another value of {{ "{{" }} $labels.key }}
       expr: sum by (driver, key) (increase(affinity_driver_affinity_rejections_total[30m])) > 0
+      labels:
+        severity: warning
+  - name: sharing-affinity.capacity
+    rules:
+    - alert: SharingAffinityShortage
+      annotations:
+        description: Run sharing-affinity capacity to see how many nodes are missing, and what a drain would free.
+        runbook: docs/troubleshooting.md#sharingaffinityshortage
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityshortage" | quote }}
+        summary: '{{ "{{" }} $value }} pods wait for room on devices of driver {{ "{{" }} $labels.driver }}'
+      expr: sum by (driver) (sharing_affinity_waiting_pods{category="shortage"} and on (instance) sharing_affinity_leader == 1) > 0
+      for: 30m
+      labels:
+        severity: warning
+    - alert: SharingAffinityNodeGroupPaused
+      annotations:
+        description: Check that the driver publishes matching devices on new nodes.
+        runbook: docs/troubleshooting.md#sharingaffinitynodegrouppaused
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitynodegrouppaused" | quote }}
+        summary: Node group {{ "{{" }} $labels.group }} asks for no nodes, because a new node stayed unused
+      expr: max by (group) (sharing_affinity_node_group_paused) == 1
+      for: 1m
+      labels:
+        severity: warning
+    - alert: SharingAffinityNodeGroupNotReady
+      annotations:
+        description: The reason of its condition Ready says why.
+        runbook: docs/troubleshooting.md#sharingaffinitynodegroupnotready
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitynodegroupnotready" | quote }}
+        summary: Node group {{ "{{" }} $labels.group }} is not ready
+      expr: max by (group) (sharing_affinity_node_group_ready) == 0 unless max by (group) (sharing_affinity_node_group_paused) == 1
+      for: 10m
+      labels:
+        severity: warning
+    - alert: SharingAffinityNodeGroupAtMaximum
+      annotations:
+        description: Raise maxNodes, or free devices.
+        runbook: docs/troubleshooting.md#sharingaffinitynodegroupatmaximum
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitynodegroupatmaximum" | quote }}
+        summary: '{{ "{{" }} $value }} pods wait for node group {{ "{{" }} $labels.group }}, which has reached its maxNodes'
+      expr: max by (group) (sharing_affinity_node_group_waiting_pods) > 0 and max by (group) (sharing_affinity_node_group_limited) == 1
+      for: 15m
       labels:
         severity: warning
 ---
