@@ -24,6 +24,7 @@ from sharing_affinity.runtime.kube.kinds import (
     DRIVERS,
     METADATA,
     NAMESPACES,
+    NODE_GROUPS,
     POD_GROUPS,
     SERVICES,
     SLICES,
@@ -160,7 +161,7 @@ async def look(client: Client, kinds: Iterable[Kind], namespace: str, fields: st
 
 def _advisory_for(pods: list[dict[str, Any]]) -> list[Kind]:
     pending = [spec for spec in pods if spec.get("resourceClaims") and not spec.get("nodeName")]
-    kinds = [NAMESPACES, SERVICES, BUDGETS] if pending else []
+    kinds = [NAMESPACES, SERVICES, BUDGETS, NODE_GROUPS] if pending else []
     if any("schedulingGroup" in spec for spec in pending):
         kinds.append(POD_GROUPS)
     if any(_NO_STORAGE.isdisjoint(volume) for spec in pending for volume in spec.get("volumes") or ()):
