@@ -7,7 +7,7 @@ as in a cluster that is never idle. Target: at most 2 s of CPU.
 **The operator**, in the cluster of `newcomers --lock-preemption`, whose locked nodes are a node group. First
 ten pods come one by one, each needing a node. Target: its ask pod exists at most 5 s after the pod. Then
 5,000 pods wait, and a new operator starts. Newcomers come while it plans, and one more pod needs a node.
-Targets: the newcomers' 99th percentile is at most 1 s, and all ask pods are right meanwhile.
+Targets: the newcomers' 99th percentile is at most 1 s, and that pod gets its ask pod as soon.
 
 Exit code 1 when a target is missed.
 """
@@ -26,6 +26,7 @@ from harness import objects
 from harness.node_groups import ZONE, finish, machine, node_group
 from harness.operator import ROOT, install
 
+from bench._observer import Seen
 from bench.engine import CONTAINERS, claim, node_name
 from bench.engine import running as plain_pods
 from bench.newcomers import LOCKED, Newcomers
@@ -40,6 +41,7 @@ from sharing_affinity.runtime.replica import tune_collector
 
 CPU, ASKED, P99 = 2.0, 5.0, 1.0
 SINGLES = 10
+PLACEHOLDERS = f"/api/v1/namespaces/{NAMESPACE}/pods"
 
 
 def main(argv: Sequence[str]) -> int:
@@ -100,6 +102,11 @@ def plans(args: argparse.Namespace, values: int) -> Iterator[str]:
         engine.observe(Applied(objects.node("changed")))
 
 
+def _is_new(pod: Json) -> bool:
+    """Whether kube-scheduler has not tried a pod yet."""
+    return not pod["status"].get("conditions")
+
+
 class Asking(Newcomers):
     async def measure(self) -> list[str]:
         """Returns the missed targets."""
@@ -111,40 +118,44 @@ class Asking(Newcomers):
             await self.namespace("singles")
             with running(self.cluster, self.args) as self.operator:
                 await self._until(KEEP, sum(number % 10 > 0 for number in range(self.args.nodes)))
-                quiet = max([await self._one_more(number, number + 1) for number in range(SINGLES)])
+                quiet = max([await self._one_more(number) for number in range(SINGLES)])
             await self.add_waiters()
             needed = SINGLES + (self.args.waiting // 5 + 1) // 2
             with running(self.cluster, self.args) as self.operator:
                 await self.first_pass("first")
                 newcomers = asyncio.create_task(self.newcomers("newcomers"))
                 await self._until(ASK, needed)
-                busy = await self._one_more(SINGLES, needed + 1)
+                busy = await self._one_more(SINGLES)
                 in_time, figures = not newcomers.done(), await newcomers
                 asks = await self._count(ASK)
         show("operator", figures | {"ask pod": quiet, "ask pod, busy": busy, "ask pods": asks})
         targets = {
             f"ask pod after {quiet:.1f} s": quiet <= ASKED,
+            f"ask pod after {busy:.1f} s beside the waiting pods": busy <= ASKED,
             f"p99 {figures['p99']:.2f} s": figures["p99"] <= P99,
             f"{asks} ask pods of {needed + 1}, or too late": in_time and asks == needed + 1,
         }
         return [text for text, met in targets.items() if not met]
 
-    async def _one_more(self, number: int, asks: int) -> float:
+    async def _one_more(self, number: int) -> float:
         """Seconds from the creation of a pod that needs a whole node until its ask pod exists."""
         wanted = {**self.claim(self.shared, number), "spec": self.shared.claim_spec(f"single-{number}")}
         wanted["spec"]["devices"]["requests"][0]["exactly"]["count"] = 2
+        seen, version = (
+            Seen(self.admin, PLACEHOLDERS, "spec.nodeName=", _is_new),
+            await self.version(PLACEHOLDERS),
+        )
         began = time.monotonic()
         await self.pod_with_claim("singles", number, wanted, nodeSelector=LOCKED)
-        await self._until(ASK, asks)
+        async with asyncio.timeout(60):
+            await seen.follow(version, 1)
         return time.monotonic() - began
 
     async def _until(self, role: str, pods: int) -> None:
         async with asyncio.timeout(300):
             while await self._count(role) < pods:  # noqa: ASYNC110 - the answer is the API server's
-                await asyncio.sleep(0.1 if pods <= SINGLES else 1.0)
+                await asyncio.sleep(1.0)
 
     async def _count(self, role: str) -> int:
         params = {"labelSelector": f"{ROLE_LABEL}={role}"}
-        return len(
-            (await self.admin.request("GET", f"/api/v1/namespaces/{NAMESPACE}/pods", params=params))["items"]
-        )
+        return len((await self.admin.request("GET", PLACEHOLDERS, params=params))["items"])

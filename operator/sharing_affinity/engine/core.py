@@ -351,9 +351,9 @@ class Engine:
         """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps."""
         return self._planner.plan(now)
 
-    def queue_revision(self) -> Hashable:
-        """A value that changes with the waiting pods. While it stays, a new plan is hardly needed."""
-        return self._state.pending.revision()
+    def queue_revision(self) -> int:
+        """A number that changes with the set of pods that found no node. Then a new plan is urgent."""
+        return self._state.pending.revision
 
     def scale_up_at_once(self, now: float) -> ScaleUp:
         """As :meth:`scale_up`, in one step."""

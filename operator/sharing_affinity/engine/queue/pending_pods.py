@@ -104,6 +104,10 @@ class _Group:
             heapq.heappop(self.order)
         return self.order[0] if self.order else None
 
+    @property
+    def lacks_node(self) -> bool:
+        return self.parking.answer is not None and self.parking.answer.reason is Reason.NO_NODE
+
     def has_news(self, now: float) -> bool:
         """Whether all pods have to be told the answer: see rule 7."""
         answer = self.parking.answer
@@ -133,6 +137,8 @@ class PendingPods:
         self._streak = 0
         self._serial = 0
         """Breaks ties in heaps, because groups cannot be compared."""
+        self.revision = 0
+        """Grows when a pod joins or leaves those that found no node."""
 
     # --- pods -----------------------------------------------------------------------------------------------
 
@@ -268,10 +274,6 @@ class PendingPods:
             if group.parking.answer is not None:
                 yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
 
-    def revision(self) -> tuple[int, int, int]:
-        """A value that changes when a pod comes or goes, is woken or gets an answer."""
-        return self._serial, len(self._places), len(self._new)
-
     def undecided_since(self) -> str | None:
         """The creationTimestamp of the oldest pod that is new, or waits for an evaluation."""
         evaluating = (
@@ -301,7 +303,9 @@ class PendingPods:
 
     def _answer(self, group: _Group, parking: Parking, now: float) -> None:
         self._forget_hints(group)
+        lacked_node = group.lacks_node
         group.parking, group.stage, group.unhinted, group.yields = parking, _Stage.PARKED, False, False
+        self.revision += lacked_node != group.lacks_node
         group.attempts = group.attempts + 1 if now - group.refused_at < CALM else 1
         group.refused_at = now
         pause = min(LONGEST_BACK_OFF, FIRST_BACK_OFF * 2 ** min(group.attempts - 1, 10))
@@ -362,12 +366,14 @@ class PendingPods:
         group.members[key] = self._places[key]
         heapq.heappush(group.order, self._places[key])
         self._group_of[key] = group
+        self.revision += group.lacks_node
 
     def _leave_group(self, key: PodKey) -> None:
         group = self._group_of.pop(key, None)
         if group is None:
             return
         del group.members[key]
+        self.revision += group.lacks_node
         if not group.members:
             self._forget_hints(group)
             del self._groups[group.parking.likeness]

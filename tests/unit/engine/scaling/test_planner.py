@@ -1,5 +1,7 @@
 """The nodes that waiting pods need. Nodes have 8 CPUs and 2 devices of 4 slots by default."""
 
+from itertools import pairwise
+
 import pytest
 from harness import objects as o
 from harness import volumes
@@ -334,3 +336,13 @@ def test_pods_that_are_placed_or_deleted_between_the_steps_do_not_count():
     for name in names[:4]:
         world.release(name)
     assert finish(steps).nodes.total() == 1
+
+
+def test_a_new_plan_is_urgent_only_when_other_pods_lack_a_node():
+    world = Scaling(node_group(), *machine("node-a"))
+    world.want(*"ab")
+    revisions = [world.engine.queue_revision()]
+    for change in (lambda: world.want("c"), lambda: world.want("a"), lambda: world.release("c-2")):
+        change()
+        revisions.append(world.engine.queue_revision())
+    assert [before != after for before, after in pairwise(revisions)] == [True, False, True]
