@@ -95,7 +95,7 @@ def _show_waiting(driver: JSON) -> None:
     if nodes := driver["scaleUp"]["nodes"]:
         print(f"{nodes} more node(s) would serve {driver['scaleUp']['pods']} pod(s).\n")
     elif not rows:
-        print("No pod waits.\n")
+        print("No pod waits for this driver.\n")
     elif all(entry["category"] == "user" for entry in driver["waiting"]):
         print("More nodes like the present ones would not help.\n")
 
