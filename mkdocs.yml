@@ -51,6 +51,7 @@ nav:
       - Move to the native feature: native.md
       - Monitoring: monitoring.md
       - Capacity: capacity.md
+      - Autoscaling: autoscaling.md
       - Drain a device: drain.md
       - Security: security.md
       - Limitations: limitations.md
