@@ -110,7 +110,8 @@ def control_plane_with_apps(request: pytest.FixtureRequest) -> Iterator[Cluster]
     """Like `control_plane`, with ReplicaSets, DaemonSets and the removal of a deleted node's pods, for the
     tests of one module; never an attached cluster."""
     more = ("replicaset-controller", "daemonset-controller", "pod-garbage-collector-controller")
-    options = Options(name=f"pytest-apps-{os.getpid()}", nodes=0, controllers=(*FEW_CONTROLLERS, *more))
+    word = request.path.stem.rpartition("_")[2][:3]  # the logs of one module must not replace another's
+    options = Options(name=f"pytest-{word}-{os.getpid()}", nodes=0, controllers=(*FEW_CONTROLLERS, *more))
     for cluster in _started(request, options):
         cluster.restart("controller-manager")  # its garbage collector looks for new kinds only every 30 s
         yield cluster

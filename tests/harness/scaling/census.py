@@ -30,7 +30,7 @@ class Census:
         self._keep(self.nodes, node, there, f"has the taints {taints}")
 
     def see_pod(self, pod: Json, there: bool) -> None:
-        state = "waits"
+        state = f"waits with {pod['spec']['containers'][0]['resources']}"
         if node := pod["spec"].get("nodeName"):
             self.bound[pod["metadata"]["uid"]] = pod
             state = f"is on {node}"

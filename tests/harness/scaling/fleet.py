@@ -9,7 +9,7 @@ from typing import Any
 
 from e2e import local
 from e2e.cluster import Cluster
-from harness.adopted import is_ready
+from harness.adopted import rule
 from harness.operator import MERGE, ROOT, SUBNET, Site, eventually
 from harness.scaling.machines import POOL, Machine, Machines, Pool
 from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
@@ -40,7 +40,7 @@ class Fleet:
         self._replicas: dict[str, int] = {}
         if machine.fence == "rule":
             self.site.declare(SUBNET)
-            self.until("the rule", lambda: is_ready(self.site))
+            self.until("the rule", lambda: rule(self.site))
 
     # -- the node group -----------------------------------------------------------------------------
 
@@ -89,7 +89,11 @@ class Fleet:
         self._replica_set("plain", pods, cpu, nodeSelector={POOL: self.name})
 
     def run_daemon(self, cpu: str) -> None:
-        everywhere = {"nodeSelector": {POOL: self.name}, "tolerations": [{"operator": "Exists"}]}
+        everywhere = {
+            "nodeSelector": {POOL: self.name},
+            "tolerations": [{"operator": "Exists"}],
+            "priorityClassName": "system-node-critical",
+        }
         self.cluster.apply(self._app("DaemonSet", "daemon", cpu, everywhere))
 
     def end(self, *apps: str) -> None:

@@ -1,0 +1,242 @@
+"""Node groups with the real kube-scheduler and the operator's own rights. The test is the autoscaler: it adds
+a node for each pending ask pod. `tests/long/test_karpenter.py` has a real one.
+
+A node has 8 CPUs and 2 devices of 4 slots. Each letter in `Fleet.run` is an app with a subnet of its own.
+"""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+from harness.operator import ACCOUNT, MERGE, install, running
+from harness.scaling.fleet import Fleet, allow_placeholders
+from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, ZONE, Machine, Machines
+
+from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
+
+QUICK = Machine(boot=0.2, driver=0.3)
+PLACEHOLDERS = f"/api/v1/namespaces/{NAMESPACE}/pods"
+HOSTNAME = "kubernetes.io/hostname"
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+
+
+@pytest.fixture(scope="module")
+def restart(control_plane_with_apps):
+    """Runs an operator. The function replaces it with a new process."""
+    kubeconfig = install(control_plane_with_apps)
+    allow_placeholders(control_plane_with_apps)
+    with ExitStack() as operator:
+
+        def replace():
+            operator.close()
+            operator.enter_context(running(kubeconfig, "--fence-settle=1", "--log-level=info"))
+
+        replace()
+        yield replace
+
+
+@pytest.fixture
+def fleet(request, control_plane_with_apps, restart):
+    with Machines(control_plane_with_apps).playing() as machines:
+        made = Fleet(machines, getattr(request, "param", QUICK))
+        yield made
+        print(made.report())
+        made.delete_group()
+        made.end()
+
+
+def asks(fleet, count):
+    """Wait for exactly so many pending ask pods."""
+    fleet.until(f"{count} pending ask pods", lambda: len(fleet.waiting(ASK)) == count)
+
+
+def add_nodes(fleet, count):
+    """Wait for so many ask pods, add a node for each, and wait until the nodes are seen."""
+    asks(fleet, count)
+    names = {f"{fleet.name}-{fleet.created + number}" for number in range(count)}
+    labels = {POOL: fleet.name, INSTANCE_TYPE: "small", ZONE: "a"}
+    for name in sorted(names):
+        fleet.cluster.add_node(name, labels=labels, taints=[NOT_READY], allocatable={"cpu": str(CPUS)})
+    fleet.until("the new nodes", lambda: names <= fleet.kept())
+    return names
+
+
+def one_full_node(fleet, **spec):
+    fleet.declare(**spec)
+    fleet.run("ab")
+    (node,) = add_nodes(fleet, 1)
+    fleet.until_served()
+    return node
+
+
+def columns(fleet, *names):
+    header, row = map(str.split, fleet.cluster.kubectl("get", "sang", fleet.name).splitlines())
+    return [dict(zip(header, row, strict=False)).get(name) for name in names]
+
+
+def test_a_group_is_off_until_the_operator_may_create_pods(fleet):
+    fleet.cluster.kubectl("delete", "rolebinding", ACCOUNT, "--namespace", NAMESPACE)
+    try:
+        fleet.declare()
+        fleet.run("a")
+        fleet.until("the condition", lambda: fleet.condition("Ready") == ("False", "NotPermitted"))
+        fleet.until("the pod to count", lambda: fleet.status()["waitingPods"] == 1)
+        assert not fleet.placeholders()
+    finally:
+        allow_placeholders(fleet.cluster)
+    asks(fleet, 1)
+    fleet.until("the group to work", lambda: fleet.condition("Ready") == ("True", "Active"))
+
+
+def test_scale_up_from_zero_asks_for_one_node_and_then_for_the_right_number(fleet):
+    fleet.declare()
+    fleet.run("abcde")
+    fleet.until("5 pods", lambda: len(fleet.waiting()) == 5)
+    pod = fleet.waiting()[0]["metadata"]["name"]
+    condition = fleet.until("the pod's condition", lambda: fleet.site.condition_of(pod))
+    assert (condition["status"], condition["reason"]) == ("False", "FailedAffinityAllocation")
+    assert f"node group {fleet.name}" in condition["message"]
+    fleet.until("the pod's Event", lambda: fleet.site.events(pod, "FailedAffinityAllocation"))
+    fleet.until("the group's Event", lambda: fleet.events("NodesRequested"))
+    fleet.until("no node", lambda: columns(fleet, "NODES", "WAITING", "ASKED") == ["0", "5", "1"])
+
+    add_nodes(fleet, 1)
+    fleet.until("one node", lambda: columns(fleet, "NODES", "WAITING", "ASKED") == ["1", "3", "2"])
+    add_nodes(fleet, 2)
+    fleet.until_served()
+    fleet.until("three nodes", lambda: columns(fleet, "NODES", "WAITING", "ASKED") == ["3", "0", "0"])
+    assert len(fleet.kept()) == 3
+
+
+def test_placeholders_come_and_go_with_the_pods_that_need_them(fleet):
+    node = one_full_node(fleet)
+    fleet.run("c")
+    asks(fleet, 1)
+    fleet.end("c")
+    asks(fleet, 0)
+    fleet.end("a")
+    fleet.until_running()
+    fleet.stays("the keep pod of the last holder", lambda: fleet.kept() == {node}, 2)
+    fleet.end("b")
+    fleet.until("no placeholder", lambda: not fleet.placeholders())
+    fleet.run("d")
+    fleet.until_served()
+    assert fleet.kept() == {node}
+
+
+def test_the_maximum_holds_across_a_restart(fleet, restart):
+    one_full_node(fleet, maxNodes=2)
+    fleet.run("cdefg")
+    fleet.until("the limit", lambda: fleet.condition("Limited") == ("True", "MaxNodesReached"))
+    asks(fleet, 1)
+    before = {pod["metadata"]["uid"] for pod in fleet.placeholders()}
+    restart()
+    fleet.stays(
+        "the same pods", lambda: {pod["metadata"]["uid"] for pod in fleet.placeholders()} == before, 3
+    )
+    add_nodes(fleet, 1)
+    fleet.until_served(4)
+    fleet.stays("no ask pod", lambda: not fleet.pods(ASK), 2)
+    fleet.declare(maxNodes=4)
+    asks(fleet, 2)
+    fleet.until("no limit", lambda: fleet.condition("Limited") == ("False", "BelowMaxNodes"))
+
+
+@pytest.mark.parametrize("fleet", [Machine(boot=0.2, driver=None)], indirect=True, ids=["no-driver"])
+def test_a_node_without_devices_pauses_the_group_across_a_restart(fleet, restart):
+    fleet.declare(startupTimeoutSeconds=12)
+    fleet.run("a")
+    (node,) = add_nodes(fleet, 1)
+    fleet.until("the pause", lambda: fleet.condition("Ready") == ("False", "Paused"))
+    end = fleet.status()["pausedUntil"]
+    (event,) = fleet.until("the Event", lambda: fleet.events("NodeGroupPaused"))
+    assert event["type"] == "Warning"
+    assert node in event["message"]
+    fleet.until("the node to be released", lambda: not fleet.placeholders())
+    restart()
+
+    fleet.until("a second trial", fleet.kept)
+    bound = list(fleet.census.bound.values())
+    _, second = (pod["metadata"] for pod in bound if pod["metadata"]["labels"][ROLE_LABEL] == ASK)
+    assert second["creationTimestamp"] >= end
+    assert fleet.status()["failures"] == 1
+
+
+def test_kubectl_drain_needs_no_force(fleet):
+    drained = one_full_node(fleet)
+    fleet.cluster.kubectl("drain", drained)
+    new = add_nodes(fleet, 1)
+    fleet.until_served()
+    assert fleet.kept() == new
+    assert fleet.evictions == 2
+
+
+def test_a_deleted_or_failed_keep_pod_is_replaced(fleet):
+    node = one_full_node(fleet)
+
+    def after(method, suffix, body):
+        (old,) = (pod["metadata"] for pod in fleet.pods(KEEP))
+        fleet.cluster.request(method, f"{PLACEHOLDERS}/{old['name']}{suffix}", body, content_type=MERGE)
+        fleet.until(
+            "a new keep pod",
+            lambda: (
+                [(p["metadata"]["uid"] != old["uid"], p["status"]["phase"]) for p in fleet.pods(KEEP)]
+                == [(True, "Running")]
+            ),
+        )
+
+    after("DELETE", "", None)
+    after("PATCH", "/status", {"status": {"phase": "Failed", "reason": "Evicted"}})
+    assert fleet.kept() == {node}
+
+
+def test_a_deleted_group_leaves_no_placeholder(fleet):
+    one_full_node(fleet)
+    fleet.run("cde")
+    asks(fleet, 2)
+    fleet.delete_group()
+    fleet.until("no placeholder", lambda: not fleet.placeholders())
+    fleet.stays("only the apps", lambda: not fleet.placeholders() and len(fleet.running()) == 2, 2)
+
+
+@pytest.mark.parametrize(
+    ("autoscaler", "resources"), [("ClusterAutoscaler", {}), ("Karpenter", {"requests": {"cpu": "3"}})]
+)
+def test_stored_placeholders_have_the_form_that_the_autoscaler_needs(fleet, autoscaler, resources):
+    """No test runs Cluster Autoscaler, so these are its rules."""
+    node = one_full_node(fleet, autoscaler=autoscaler)
+    elsewhere = {"matchExpressions": [{"key": HOSTNAME, "operator": "NotIn", "values": [node]}]}
+    affinity = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [elsewhere]}}}
+    fleet.run("c", 3, cpu="1", nodeSelector={ZONE: "a"}, affinity=affinity)
+    fleet.until("all pods to count", lambda: fleet.status()["waitingPods"] == 3)
+    asks(fleet, 1)
+    (keep,), (ask,) = fleet.pods(KEEP), fleet.pods(ASK)
+
+    for pod in (keep, ask):
+        meta, spec = pod["metadata"], pod["spec"]
+        assert meta["annotations"]["cluster-autoscaler.kubernetes.io/safe-to-evict"] == "false"
+        assert meta["annotations"]["karpenter.sh/do-not-disrupt"] == "true"
+        # The pods of a DaemonSet would not keep a node.
+        assert [(o["kind"], o["controller"]) for o in meta["ownerReferences"]] == [
+            ("SharingAffinityNodeGroup", True)
+        ]
+        assert -10 <= spec["priority"] < 0  # Cluster Autoscaler ignores lower ones
+        assert spec["preemptionPolicy"] == "Never"
+        assert "resourceClaims" not in spec  # a group without nodes has no devices in its template
+    assert keep["spec"]["containers"][0]["resources"] == {}
+    # Cluster Autoscaler also scales for the waiting pods themselves, and would count requests twice.
+    assert ask["spec"]["containers"][0]["resources"] == resources
+
+    # Karpenter ignores a pod that names host names, and Cluster Autoscaler copies a node's labels into its
+    # template. So only other placeholders keep an ask pod away from used nodes.
+    zone = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["a"]}]}
+    others = {"matchExpressions": [{"key": ROLE_LABEL, "operator": "Exists"}]}
+    assert ask["spec"]["nodeSelector"] == {POOL: fleet.name}
+    assert ask["spec"]["affinity"] == {
+        "nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [zone]}},
+        "podAntiAffinity": {REQUIRED: [{"topologyKey": HOSTNAME, "labelSelector": others}]},
+    }
+    stored = fleet.cluster.request("GET", f"/api/v1/nodes/{node}")
+    assert stored["metadata"]["labels"].keys() == {HOSTNAME, POOL, INSTANCE_TYPE, ZONE}
+    assert not stored["spec"].get("taints")
