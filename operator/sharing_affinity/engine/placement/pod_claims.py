@@ -146,6 +146,13 @@ class ClaimReader:
         pod_claims = PodClaims(pod)
         return pod_claims if self._sort_claims(pod_claims, claims) is None else None
 
+    def would_serve(self, pod: Pod, claims: Sequence[Claim]) -> bool:
+        """Whether only devices are missing, if these claims turn out to be the operator's."""
+        groups = self._state.groups
+        if pod.group and (self._lacks_group(pod) or len(groups.members(pod).ready) < groups.needed(pod)):
+            return False
+        return self._unserved(PodClaims(pod, tuple(claims))) is None
+
     def _awaited_group(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request without any device, whose DeviceClass a node group names."""
         for ways in (ways for claim in claims for ways in self._wishes(0, claim)):

@@ -10,7 +10,7 @@ from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.engine.placement import filters
-from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.scaling import remote
 from sharing_affinity.engine.scaling.constraints import (
     Constraints,
@@ -72,6 +72,8 @@ def find_offers(
     allocations = filter(None, map(state.allocation_of, claims))
     pinned = any(held.node for held in allocations) or any(state.tied_to(c, pod.key) for c in open_claims)
     if pinned or not open_claims or (volumes is not None and volumes.problem):
+        return None
+    if not ClaimReader(state).would_serve(pod, open_claims):
         return None
     constraints = constraints_of(pod, volumes.affinities() if volumes else (), group.node_selector)
     if not constraints:

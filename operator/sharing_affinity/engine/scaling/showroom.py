@@ -16,6 +16,7 @@ from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.scaling.samples import Equipment, Sample, renamed
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.extraction import ClaimError, SliceError
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 
 _MAX_STEPS: Final = 10_000
@@ -103,14 +104,17 @@ class Showroom:
         self._state.device_index.work()
 
     def read(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
-        """Match claims with all samples that are shown, and extract their keys. Raises `NotReady`."""
+        """Match claims with the samples and extract their keys. None: that fails. Raises `NotReady`."""
         reader = self._reader
-        pod_claims = reader.sort(pod, claims)
-        for way in pod_claims.holding() if pod_claims is not None else ():
+        if (pod_claims := reader.sort(pod, claims)) is None:
+            return None
+        for way in pod_claims.holding():
             for pool, _ in reader.extractor_sets(way):
-                assert pod_claims is not None
-                if isinstance(outcome := reader.outcome(pod_claims, pool, way.claim, way.name), Awaited):
+                outcome = reader.outcome(pod_claims, pool, way.claim, way.name)
+                if isinstance(outcome, Awaited):
                     raise NotReady(hints.evaluated(*outcome))
+                if isinstance(outcome, SliceError | ClaimError) and not self._state.options.withhold_failing:
+                    return None
         return pod_claims
 
     def search(self, pod_claims: PodClaims, equipment: Equipment) -> DeviceSearch | None:

@@ -346,3 +346,48 @@ def test_a_new_plan_is_urgent_only_when_other_pods_lack_a_node():
         change()
         revisions.append(world.engine.queue_revision())
     assert [before != after for before, after in pairwise(revisions)] == [True, False, True]
+
+
+def gang(needed, *names):
+    policy = {"schedulingPolicy": {"gang": {"minCount": needed}}}
+    group = {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "spec": policy}
+    pods = (o.pod(name, schedulingGroup={"podGroupName": "gang"}) for name in names)
+    return [group | {"metadata": o.meta("gang", "default")}, *(o.claim(name, name) for name in names), *pods]
+
+
+def test_a_gang_asks_for_the_nodes_that_the_existing_ones_leave_missing():
+    world = Scaling(node_group(), *machine("node-a"), *gang(5, *"abcde"))
+    world.wait(10)
+    plan = world.plan()
+    assert (world.locks(), plan.expected, plan.nodes.total()) == ({}, {"node-a"}, 2)
+
+
+SECOND_CHOICE = [{"name": name, "deviceClassName": o.CLASS} for name in ("first", "second")]
+REFUSED_ON_ANY_NODE = {
+    "incomplete gang": gang(3, *"ab"),
+    "missing PodGroup": gang(1, "a")[1:],
+    "unknown field": [
+        o.claim("a", "a"),
+        o.pod("a", resourceClaims=[{"name": "c", "resourceClaimName": "a", "new": 1}]),
+    ],
+    "conflict in a later choice": [
+        o.claim(
+            "a",
+            requests=[{"name": "nic", "firstAvailable": SECOND_CHOICE}],
+            configs=[o.config(o.nic("a")), o.config(o.nic("b"), ["nic/second"])],
+        ),
+        o.pod("a"),
+    ],
+}
+
+
+@pytest.mark.parametrize("case", REFUSED_ON_ANY_NODE)
+def test_a_pod_that_only_seems_to_lack_a_node_while_there_is_none_asks_for_nothing(case):
+    """Otherwise nodes would come and go for ever."""
+    world = emptied()
+    world.show(*REFUSED_ON_ANY_NODE[case])
+    world.wait(10)
+    assert world.wishes() == []
+    world.boot("node-a")
+    world.wait(10)
+    assert world.locks() == {}
