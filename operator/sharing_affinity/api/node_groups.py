@@ -9,7 +9,7 @@ from typing import Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api.meta import ObjectMeta, read_meta
-from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.reader import Reader
 
 STARTUP_TIMEOUT: Final = 900
@@ -74,10 +74,7 @@ def parse_node_group(raw: object) -> NodeGroup:
         autoscaler=Autoscaler(autoscaler),
         device_classes=frozenset(spec.texts("deviceClassNames")),
         node_selector=selector,
-        tolerations=spec.many(
-            "tolerations",
-            lambda r: PodToleration(r.text("key"), r.text("operator"), r.text("value"), r.text("effect")),
-        ),
+        tolerations=read_tolerations(spec),
         max_nodes=spec.integer("maxNodes", None),
         startup_timeout=spec.integer("startupTimeoutSeconds", STARTUP_TIMEOUT),
         pause=pause if status.integer("observedGeneration") == generation else Pause(),

@@ -47,6 +47,13 @@ class PodToleration:
         return False
 
 
+def read_tolerations(spec: Reader) -> tuple[PodToleration, ...]:
+    return spec.many(
+        "tolerations",
+        lambda r: PodToleration(r.text("key"), r.text("operator"), r.text("value"), r.text("effect")),
+    )
+
+
 def _is_int64(text: str) -> bool:
     return _DECIMAL.fullmatch(text) is not None and -INT64_MAX - 1 <= int(text) <= INT64_MAX
 

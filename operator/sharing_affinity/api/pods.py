@@ -24,7 +24,7 @@ from sharing_affinity.api.affinity import (
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.node_features import read_needed
-from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.plans import StoredPlan, read_plan
 from sharing_affinity.api.reader import Fields, Reader, once, shared
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
@@ -238,10 +238,7 @@ _read_containers: Final = once(
 
 
 def _node_rules(spec: Reader) -> tuple[Mapping[str, str], tuple[PodToleration, ...]]:
-    return spec.text_map("nodeSelector"), spec.many(
-        "tolerations",
-        lambda r: PodToleration(r.text("key"), r.text("operator"), r.text("value"), r.text("effect")),
-    )
+    return spec.text_map("nodeSelector"), read_tolerations(spec)
 
 
 _read_node_rules: Final = once(_node_rules, only=dict.fromkeys(("nodeSelector", "tolerations")))
