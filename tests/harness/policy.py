@@ -25,6 +25,7 @@ FIXTURES = {
     "control_plane": "integration",
     "control_plane_1_36": "integration",
     "control_plane_1_38": "long",
+    "control_plane_with_apps": "integration",
     "own_control_plane": "integration",
     "two_nodes": "e2e",
 }
