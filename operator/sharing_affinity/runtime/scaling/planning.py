@@ -17,7 +17,7 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 
 SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine. The pause after it is as long."""
-EAGERLY: Final = (0.5, 2)
+EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
 RARELY: Final = (10.0, 100)
 """The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, when
@@ -73,10 +73,12 @@ class Planning:
 
 
 def _slice(steps: Generator[None, None, ScaleUp], _engine: Engine) -> tuple[ScaleUp | None, float]:
-    began = time.perf_counter()
+    """Return the plan if it is finished, and the CPU time. On a busy machine, elapsed time would lengthen the
+    pauses as well."""
+    until, began = time.perf_counter() + SLICE, time.thread_time()
     try:
-        while time.perf_counter() < began + SLICE:
+        while time.perf_counter() < until:
             next(steps)
     except StopIteration as end:
-        return end.value, time.perf_counter() - began
-    return None, time.perf_counter() - began
+        return end.value, time.thread_time() - began
+    return None, time.thread_time() - began

@@ -103,8 +103,8 @@ class NodeGroups:
         group: _Group | None = None
 
         def look(engine: Engine) -> tuple[Fleet | None, float]:
-            began = time.perf_counter()
-            return engine.fleet(name, around.writes.placeholders.namespace), time.perf_counter() - began
+            began = time.thread_time()
+            return engine.fleet(name, around.writes.placeholders.namespace), time.thread_time() - began
 
         pause = 0.0
         while True:
