@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import Final, NamedTuple
 
+from sharing_affinity.api import RequestSpec
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -81,7 +82,22 @@ def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
     for key, number, answer in groups:
         if (finding := _decisive(answer)) is not None:
             driver = drivers.of(key, answer, finding)
-            yield Waiting(driver, _category(answer, finding.cause, driver), finding, number, key)
+            category = _category(answer, finding.cause, driver)
+            if (
+                finding.cause is Cause.NO_GROUP_DEVICE
+                and driver
+                and any(s.selectors for s in _specs(state, key))
+            ):
+                category = Category.USER  # as without a node group
+            yield Waiting(driver, category, finding, number, key)
+
+
+def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
+    """Yield what the unallocated claims of a pod ask for."""
+    for entry in state.pods[key].claims if key in state.pods else ():
+        claim = state.claims.get((key[0], entry.claim))
+        if claim is not None and state.allocation_of(claim) is None:
+            yield from (spec for request in claim.requests for _, spec in request.alternatives())
 
 
 def _decisive(answer: Unplaced | NotServed) -> Finding | None:
@@ -139,15 +155,8 @@ class _Drivers:
                     return device.driver
         if finding.cause.actor is Actor.DRIVER and (named := dict(finding.names).get("driver")):
             return named
-        return next(filter(None, map(self._only_driver, self._classes(key))), "")
-
-    def _classes(self, key: PodKey) -> Iterator[str]:
-        state = self._state
-        for entry in state.pods[key].claims if key in state.pods else ():
-            claim = state.claims.get((key[0], entry.claim))
-            if claim is not None and state.allocation_of(claim) is None:
-                for request in claim.requests:
-                    yield from (spec.device_class for _, spec in request.alternatives())
+        classes = (spec.device_class for spec in _specs(self._state, key))
+        return next(filter(None, map(self._only_driver, classes)), "")
 
     def _only_driver(self, name: str) -> str:
         state = self._state

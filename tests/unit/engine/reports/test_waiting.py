@@ -85,6 +85,12 @@ def test_a_node_group_without_nodes_is_a_shortage():
     assert causes(world) == [("", "shortage", "NO_GROUP_DEVICE", 1)]
 
 
+def test_a_node_group_does_not_make_a_wrong_selector_a_shortage():
+    group = node_group("nics", deviceClassNames=[o.CLASS]) | {"metadata": o.meta("nics")}
+    world = nics(group, claim(selectors=[o.cel("false")]), o.pod("web"))
+    assert causes(world) == [(o.DRIVER, "user", "NO_GROUP_DEVICE", 1)]
+
+
 def test_a_pod_without_its_claim_has_no_driver():
     assert causes(nics(o.pod("web"))) == [("", "user", "MISSING_CLAIM", 1)]
 
