@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 
 from harness import objects as o
+from harness import placeholders
 from harness.preempting import Preempting
 from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
 from sharing_affinity.api.reader import format_time
@@ -15,19 +16,10 @@ ZONE, TYPE = "topology.kubernetes.io/zone", "node.kubernetes.io/instance-type"
 
 
 def node_group(name="nics", generation=1, status=None, **spec):
-    defaults = {
-        "autoscaler": "Karpenter",
-        "deviceClassNames": [o.CLASS],
-        "nodeSelector": POOL,
-        "maxNodes": 100,
-    }
-    return {
-        "apiVersion": "sharingaffinity.dev/v1alpha1",
-        "kind": "SharingAffinityNodeGroup",
-        "metadata": o.meta(name, generation=generation),
-        "spec": defaults | spec,
-        "status": status or {},
-    }
+    """A group as the API server stores it."""
+    usual = {"deviceClassNames": [o.CLASS], "nodeSelector": POOL, "maxNodes": 100}
+    stored = {"metadata": o.meta(name, generation=generation), "status": status or {}}
+    return placeholders.node_group(name, **usual | spec) | stored
 
 
 def machine(name, devices=2, slots="4", labels=None, **node):
