@@ -178,6 +178,7 @@ def test_claims_and_pods_of_one_namespace_only(story: Story) -> None:
         "Namespace": None,
         "Service": story.namespace,
         "PodDisruptionBudget": story.namespace,
+        "SharingAffinityNodeGroup": None,
         **not_listed,
     }
     code, _, said = command("explain", tenant, "pod", f"{story.elsewhere}/mine")
