@@ -156,8 +156,7 @@ class DrainSearch:
 
     def _own_claims(self, pod: Pod) -> dict[str, Claim]:
         """The claims that end with the pod, by name."""
-        claims = (self._state.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims)
-        return {c.meta.name: c for c in claims if c is not None and c.owner_pod == pod.meta.uid}
+        return {c.meta.name: c for c in self._state.claims_of(pod) if c.owner_pod == pod.meta.uid}
 
     def _replacement(self, pod: Pod, undo: ExitStack) -> PodKey:
         """Add the pod that the controller would create, with its claims."""

@@ -79,13 +79,12 @@ class Gangs:
         return plan
 
     def _only_joins(self, key: PodKey) -> bool:
-        claims = (self._state.claims.get((key[0], entry.claim)) for entry in self._state.pods[key].claims)
-        return any(claim is not None and claim.only_joins for claim in claims)
+        return any(claim.only_joins for claim in self._state.claims_of(self._state.pods[key]))
 
     def _signatures(self, pods: list[PodKey]) -> list[Signature]:
         state = self._state
-        claims = (state.claims.get((key[0], entry.claim)) for key in pods for entry in state.pods[key].claims)
-        return list(dict.fromkeys(self._placer.reader.signatures(c for c in claims if c is not None)))
+        claims = (claim for key in pods for claim in state.claims_of(state.pods[key]))
+        return list(dict.fromkeys(self._placer.reader.signatures(claims)))
 
     def _try(
         self, pods: list[PodKey], now: float, new_uuid: Callable[[], str], detail: int

@@ -77,8 +77,7 @@ def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[Pod, Node]
 
 
 def _open_claims(state: ClusterState, pod: Pod) -> tuple[Claim, ...]:
-    names = dict.fromkeys(entry.claim for entry in pod.claims)
-    claims = filter(None, (state.claims.get((pod.meta.namespace, name)) for name in names))
+    claims = state.claims_of(pod)
     unheld = (c for c in claims if state.allocation_of(c) is None and not state.ledger.devices_of(c.meta.uid))
     return tuple(map(lenient_claim, unheld))
 

@@ -94,9 +94,8 @@ def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
 
 def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
     """Yield what the unallocated claims of a pod ask for."""
-    for entry in state.pods[key].claims if key in state.pods else ():
-        claim = state.claims.get((key[0], entry.claim))
-        if claim is not None and state.allocation_of(claim) is None:
+    for claim in state.claims_of(state.pods[key]) if key in state.pods else ():
+        if state.allocation_of(claim) is None:
             yield from (spec for request in claim.requests for _, spec in request.alternatives())
 
 

@@ -34,9 +34,8 @@ def has_holder(state: ClusterState, node: str) -> bool:
     A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
     """
     for pod in state.usage.load(node).pods.values():
-        for entry in pod.claims if pod.claims and not is_overhead(pod) else ():
-            claim = state.claims.get((pod.meta.namespace, entry.claim))
-            for device in state.ledger.devices_of(claim.meta.uid) if claim is not None else ():
+        for claim in state.claims_of(pod) if pod.claims and not is_overhead(pod) else ():
+            for device in state.ledger.devices_of(claim.meta.uid):
                 pool = state.pools.get(device[:2])
                 if pool is None or pool.affinity:
                     return True

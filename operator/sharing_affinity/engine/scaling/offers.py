@@ -21,7 +21,7 @@ from sharing_affinity.engine.scaling.constraints import (
 )
 from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Sample, Samples, blank
 from sharing_affinity.engine.scaling.showroom import DeviceSearch, Showroom
-from sharing_affinity.engine.scaling.waiting import claims_of, first_waiting
+from sharing_affinity.engine.scaling.waiting import first_waiting
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import Demand
@@ -67,7 +67,7 @@ def find_offers(
     """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
     if (pod := first_waiting(state, pods)) is None:
         return None
-    group, volumes, claims = samples.group, state.storage.of(pod), list(claims_of(state, pod))
+    group, volumes, claims = samples.group, state.storage.of(pod), state.claims_of(pod)
     open_claims = [claim for claim in claims if state.allocation_of(claim) is None]
     allocations = filter(None, map(state.allocation_of, claims))
     pinned = any(held.node for held in allocations) or any(state.tied_to(c, pod.key) for c in open_claims)

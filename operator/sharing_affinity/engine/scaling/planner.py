@@ -34,7 +34,7 @@ from sharing_affinity.engine.scaling.samples import Samples
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, Need, ScaleUp
 from sharing_affinity.engine.scaling.showroom import Showroom
 from sharing_affinity.engine.scaling.unseen import Unseen
-from sharing_affinity.engine.scaling.waiting import Batch, batches, claims_of, first_waiting, still_waits
+from sharing_affinity.engine.scaling.waiting import Batch, batches, first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
 from sharing_affinity.nodes.domains import ZONE
@@ -180,7 +180,7 @@ class _Plan:
             yield
 
     def _parts_for(self, pod: Pod) -> Steps[list[_Part]]:
-        requests = (request for claim in claims_of(self._state, pod) for request in claim.requests)
+        requests = (request for claim in self._state.claims_of(pod) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
         if parts := [part for part in self._parts.values() if part.samples.group.device_classes & classes]:
             return parts

@@ -167,8 +167,7 @@ class Samples:
 
     def _held_by(self, pods: Iterable[Pod]) -> Iterable[tuple[DeviceId, Hold]]:
         state = self._state
-        claims = (state.claims.get((pod.meta.namespace, entry.claim)) for pod in pods for entry in pod.claims)
-        for uid in {claim.meta.uid: None for claim in claims if claim is not None}:
+        for uid in dict.fromkeys(claim.meta.uid for pod in pods for claim in state.claims_of(pod)):
             for device in dict.fromkeys(state.ledger.devices_of(uid)):
                 yield from ((device, h) for h in state.ledger.occupancy(device).holds if h.uid == uid)
 

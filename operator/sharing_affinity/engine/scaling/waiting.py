@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Iterator
+from collections.abc import Collection, Hashable, Iterable
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -68,12 +68,6 @@ def _is_on_its_way(state: ClusterState, key: PodKey) -> bool:
         state.pods[k] for hold in claims for k in state.pods_of_claim.get((hold.namespace, hold.claim), ())
     )
     return all(holder.meta.deleting for holder in holders if holder.meta.uid in plan.content.victims)
-
-
-def claims_of(state: ClusterState, pod: Pod) -> Iterator[Claim]:
-    """The claims of a pod that exist, each once."""
-    names = dict.fromkeys(entry.claim for entry in pod.claims)
-    return filter(None, (state.claims.get((pod.meta.namespace, name)) for name in names))
 
 
 def still_waits(state: ClusterState, pod: Pod) -> bool:

@@ -163,6 +163,11 @@ class ClusterState:
     def scheduler_seen(self) -> float:
         return self._pods.scheduler_seen
 
+    def claims_of(self, pod: Pod) -> list[Claim]:
+        """The claims of a pod that exist, each once."""
+        keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)
+        return [self.claims[key] for key in keys if key in self.claims]
+
     def observe(self, event: Event, now: float) -> Changes:
         if isinstance(event, Gone):
             return self._gone(event, now)
