@@ -318,11 +318,7 @@ class Search:
     def _is_repelled(self, leaf: Leaf, candidate: Candidate) -> bool:
         """Whether the request does not tolerate a taint. The operator's own taint does not count."""
         for taint in candidate.entry.taints:
-            if (
-                not taint.is_fence
-                and taint.blocks
-                and not any(t.tolerates(taint) for t in leaf.spec.tolerations)
-            ):
+            if taint.blocks_operator and not any(t.tolerates(taint) for t in leaf.spec.tolerations):
                 return True
         return False
 

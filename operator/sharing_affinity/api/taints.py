@@ -53,6 +53,11 @@ class Taint:
         return self.key == names.FENCE_KEY and self.effect == names.FENCE_EFFECT
 
     @property
+    def blocks_operator(self) -> bool:
+        """Whether the taint blocks the operator too, which ignores only its own."""
+        return self.blocks and not self.is_fence
+
+    @property
     def blocks(self) -> bool:
         """Whether the taint prevents allocation. The effect None and unknown effects do not."""
         return self.effect in ("NoSchedule", "NoExecute")

@@ -87,7 +87,7 @@ def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Prob
         return Cause.NO_CAPACITY(capacity=short)
     for taint in candidate.entry.taints:
         tolerated = any(t.tolerates(taint) for t in leaf.spec.tolerations)
-        if taint.blocks and not taint.is_fence and not tolerated:
+        if taint.blocks_operator and not tolerated:
             return Cause.DEVICE_TAINT(taint=taint.key)
     return Cause.TOGETHER()
 

@@ -124,7 +124,7 @@ def device_uses(state: ClusterState, pools: Iterable[PoolId]) -> Iterator[Device
 def _obstacle(state: ClusterState, entry: PoolDevice, occupancy: Occupancy, node: str) -> Obstacle | None:
     if occupancy.state is LockState.UNRECONSTRUCTABLE:
         return Obstacle.UNKNOWN_LOCK
-    if taints := [taint.key for taint in entry.taints if taint.blocks and not taint.is_fence]:
+    if taints := [taint.key for taint in entry.taints if taint.blocks_operator]:
         return Obstacle.CORDONED if CORDON.key in taints else Obstacle.TAINTED
     return Obstacle.CORDONED_NODE if node in state.nodes and state.nodes[node].unschedulable else None
 

@@ -51,4 +51,4 @@ def own_pools(state: ClusterState, node: Node) -> list[Pool]:
 def usable_devices(pools: list[Pool], *, shared: bool) -> int:
     """Count the devices without a blocking taint: of affinity pools, or of all others."""
     devices = (device for pool in pools if pool.affinity == shared for device in pool.devices)
-    return sum(not any(t.blocks and not t.is_fence for t in device.taints) for device in devices)
+    return sum(not any(t.blocks_operator for t in device.taints) for device in devices)

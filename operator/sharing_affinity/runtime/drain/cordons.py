@@ -43,7 +43,7 @@ class Rules:
     def other_taints(self, device: DeviceName) -> list[TaintRule]:
         """Return the rules that keep claims off a device, apart from its fence and its cordons."""
         selecting = (r for r in self.listed if r.selects(*device) and cordoned_device(r) != device)
-        return [r for r in selecting if r.taint is not None and r.taint.blocks and not r.taint.is_fence]
+        return [r for r in selecting if r.taint is not None and r.taint.blocks_operator]
 
     async def cordon(self, device: DeviceName, *, dry_run: bool) -> TaintRule:
         body = cordon_of(device, self.kind.group_version)
