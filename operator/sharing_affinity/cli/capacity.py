@@ -39,11 +39,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "name none",
     )
     _arguments.add_output(parser, wide="shows all locks, and all pods of a drain")
-    _arguments.add_files(parser, "read these files instead of a cluster", required=False)
-    simulate.add_engine(parser)
-    parser.set_defaults(scheduler_names=None, extractor_errors=None)
-    _arguments.add_lease(parser)
-    _arguments.add_cluster(parser)
+    simulate.add_cluster_or_files(parser)
 
 
 def arrange(argv: Sequence[str]) -> list[str]:

@@ -59,11 +59,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     scope.add_argument("-n", "--namespace", help="namespace of the pod (default: that of the context)")
     scope.add_argument("-A", "--all-namespaces", action="store_true", help="pending pods of all namespaces")
     _arguments.add_output(parser, wide="has each node and device on its own line, and shows why a node won")
-    _arguments.add_files(parser, "read these files instead of a cluster", required=False)
-    simulate.add_engine(parser)
-    parser.set_defaults(scheduler_names=None, extractor_errors=None)
-    _arguments.add_lease(parser)
-    _arguments.add_cluster(parser)
+    simulate.add_cluster_or_files(parser)
 
 
 def arrange(argv: Sequence[str]) -> list[str]:

@@ -56,6 +56,17 @@ def arrange(argv: Sequence[str]) -> list[str]:
     return _arguments.files_first(argv)
 
 
+def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
+    """Add the flags of a command that decides on files, or on a cluster with the settings of its operator."""
+    from sharing_affinity.cli import _arguments
+
+    _arguments.add_files(parser, "read these files instead of a cluster", required=False)
+    add_engine(parser)
+    parser.set_defaults(scheduler_names=None, extractor_errors=None)
+    _arguments.add_lease(parser)
+    _arguments.add_cluster(parser)
+
+
 def add_engine(parser: argparse.ArgumentParser) -> None:
     """Add the flags of the operator that affect decisions."""
     from sharing_affinity.cli import _arguments, _preemption

@@ -18,6 +18,7 @@ from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.scaling.placeholder_writes import REMEDY
 
 _NODE_POOLS: Final = Kind("NodePool", "karpenter.sh/v1", "nodepools", optional=True)
 _DEPLOYMENTS: Final = Kind("Deployment", "apps/v1", "deployments", namespaced=True)
@@ -111,8 +112,7 @@ async def _component(read: _Reader, *, needed: bool) -> list[Finding]:
     }
     if missing := [part for part, exists in parts.items() if not exists]:
         found = f"the pause pods of {names.NODE_GROUP_KIND}s lack: {', '.join(missing)}"
-        remedy = "set the Helm value autoscaling.enabled=true, or apply manifests/components/autoscaling"
-        return [Finding(node_groups.CHECK, WRONG, found, remedy)]
+        return [Finding(node_groups.CHECK, WRONG, found, REMEDY)]
     return []
 
 

@@ -10,6 +10,7 @@ from typing import Final
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup, parse_node_group
+from sharing_affinity.api.reasons import READY, GroupReason
 from sharing_affinity.checks.doctor.autoscalers import POOL_LABEL, Autoscalers, Json, labels
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.command_errors import suggestion
@@ -26,7 +27,7 @@ def selects(group: NodeGroup, node: Json) -> bool:
 def working(stored: Sequence[Json]) -> Iterator[NodeGroup]:
     """Yield the groups whose keep pods the operator creates. A pause stops only the ask pods."""
     for raw in stored:
-        if (ready := _ready(raw)) and (ready["status"] == "True" or ready["reason"] == "Paused"):
+        if (ready := _ready(raw)) and (ready["status"] == "True" or ready["reason"] == GroupReason.PAUSED):
             with suppress(BadObject):
                 yield parse_node_group(raw)
 
@@ -60,7 +61,7 @@ def _ready(raw: Json) -> Json | None:
     status = raw.get("status") or {}
     if status.get("observedGeneration") != raw["metadata"].get("generation"):
         return None
-    return next((c for c in status.get("conditions") or () if c["type"] == "Ready"), None)
+    return next((c for c in status.get("conditions") or () if c["type"] == READY), None)
 
 
 def _status(raw: Json) -> Iterator[_Problem]:

@@ -10,7 +10,13 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, KEEP, ROLE_LABEL
 from sharing_affinity.api.resources import Amounts
-from sharing_affinity.engine.scaling.group_nodes import has_holder, members, own_pools, usable_devices
+from sharing_affinity.engine.scaling.group_nodes import (
+    has_holder,
+    members,
+    own_pools,
+    room_beside,
+    usable_devices,
+)
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
@@ -60,6 +66,5 @@ def orphans(state: ClusterState, namespace: str) -> list[Pod]:
 
 def _unused(state: ClusterState, node: Node) -> Unused:
     load = state.usage.load(node.name)
-    used = load.without(key for key in load.pods if key in state.placeholders).amounts
-    room = {name: amount - used.get(name, 0) for name, amount in node.allocatable.items()}
+    room = room_beside(node, load.without(key for key in load.pods if key in state.placeholders))
     return Unused(usable_devices(own_pools(state, node), shared=True) > 0, room)

@@ -6,7 +6,9 @@ from typing import Final
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.nodes import Load
 from sharing_affinity.pools import Pool
 
 _REMOVAL_TAINTS: Final = ("karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler")
@@ -40,6 +42,11 @@ def has_holder(state: ClusterState, node: str) -> bool:
                 if pool is None or pool.affinity:
                     return True
     return False
+
+
+def room_beside(node: Node, load: Load) -> Amounts:
+    """The resources that some pods leave on a node."""
+    return {name: amount - load.amounts.get(name, 0) for name, amount in node.allocatable.items()}
 
 
 def own_pools(state: ClusterState, node: Node) -> list[Pool]:

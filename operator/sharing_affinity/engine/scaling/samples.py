@@ -21,6 +21,7 @@ from sharing_affinity.engine.scaling.group_nodes import (
     is_overhead,
     members,
     own_pools,
+    room_beside,
     usable_devices,
 )
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -65,8 +66,7 @@ class Sample:
 
     def room(self) -> Amounts:
         """The resources that the overhead leaves."""
-        used = self.load().amounts
-        return {name: amount - used.get(name, 0) for name, amount in self.node.allocatable.items()}
+        return room_beside(self.node, self.load())
 
 
 def renamed(node: Node, name: str) -> Node:
