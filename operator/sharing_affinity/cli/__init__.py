@@ -37,7 +37,7 @@ _EPILOG = """\
 examples:
   sharing-affinity explain pod web-0     why the pod is pending
   sharing-affinity locks                 which devices are locked, and by whom
-  sharing-affinity capacity              what is free, and what is missing
+  sharing-affinity capacity              free capacity, and missing nodes
   sharing-affinity help locks            all options of a command
 """
 _GLOBAL_FLAGS = ("--kubeconfig", "--context", "--namespace", "-n")

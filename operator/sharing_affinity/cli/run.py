@@ -123,7 +123,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "--placeholder-namespace",
         metavar="NAME",
         default="sharing-affinity-placeholders",
-        help="namespace of the pause pods that keep nodes and ask for them" + _DEFAULT,
+        help="namespace of the pause pods of SharingAffinityNodeGroups" + _DEFAULT,
     )
     add(
         "--placeholder-image",

@@ -32,7 +32,7 @@ def show(content: JSON, *, wide: bool) -> None:
     if content["fittingPods"]:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"]:
-        print("The search for drains stopped at its limit; more devices may be possible.")
+        print("The search for drains stopped at its limit; further drains may free more devices.")
     print(formats.wrap(_LEGEND))
 
 

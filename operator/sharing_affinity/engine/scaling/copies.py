@@ -11,8 +11,8 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.scaling.constraints import Required, one_of
 from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, looks_beyond_host
 from sharing_affinity.engine.scaling.offers import Lock, Offers
+from sharing_affinity.engine.scaling.sample_devices import SampleDevices
 from sharing_affinity.engine.scaling.samples import Sample, renamed
-from sharing_affinity.engine.scaling.showroom import Showroom
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.nodes import Load, Neighbours
 from sharing_affinity.nodes.domains import ZONE
@@ -39,8 +39,8 @@ class Copy:
 class Copies:
     """The copies of one group."""
 
-    def __init__(self, name: str, showroom: Showroom, neighbourhood: Neighbourhood) -> None:
-        self._name, self._showroom, self._neighbourhood = name, showroom, neighbourhood
+    def __init__(self, name: str, sample_devices: SampleDevices, neighbourhood: Neighbourhood) -> None:
+        self._name, self._sample_devices, self._neighbourhood = name, sample_devices, neighbourhood
         self.all: list[Copy] = []
         self._locked: dict[Lock, dict[Copy, int]] = {}
         self._clean: dict[Copy, int] = {}
@@ -79,7 +79,7 @@ class Copies:
             if neighbours is None or neighbours.reason(sample.node) is None:
                 node = renamed(sample.node, f"new node {len(self.all)} of {self._name}")
                 required = offer.required | _zone(pod, neighbours, node)
-                ledger = self._showroom.ledger(sample.equipment)
+                ledger = self._sample_devices.ledger(sample.equipment)
                 copy = Copy(sample, node, required, offer.holds[0][0][0], sample.load(), ledger)
                 self.all.append(copy)
                 self._clean[copy] = 0
@@ -96,7 +96,7 @@ class Copies:
         for device, hold in holds:
             if hold.share_id:
                 self._locked.setdefault((device[0], hold.keys or ()), {}).setdefault(copy, 0)
-        if set(copy.ledger.devices()).issuperset(self._showroom.shared_devices(copy.sample.equipment)):
+        if set(copy.ledger.devices()).issuperset(self._sample_devices.shared_devices(copy.sample.equipment)):
             self._clean.pop(copy, None)
 
 

@@ -19,8 +19,8 @@ from sharing_affinity.engine.scaling.constraints import (
     first_met,
     one_of,
 )
+from sharing_affinity.engine.scaling.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Sample, Samples, blank
-from sharing_affinity.engine.scaling.showroom import DeviceSearch, Showroom
 from sharing_affinity.engine.scaling.waiting import first_waiting
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
@@ -62,7 +62,7 @@ class Offers:
 
 
 def find_offers(
-    state: ClusterState, showroom: Showroom, samples: Samples, pods: Iterable[Pod]
+    state: ClusterState, sample_devices: SampleDevices, samples: Samples, pods: Iterable[Pod]
 ) -> Offers | None:
     """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
     if (pod := first_waiting(state, pods)) is None:
@@ -90,25 +90,27 @@ def find_offers(
         offers.unseen = not near or _may_lock(state, group, near)
         return offers
     for sample in candidates:
-        showroom.show(sample)
-    if (pod_claims := showroom.read(pod, near)) is None:
+        sample_devices.load(sample)
+    if (pod_claims := sample_devices.read(pod, near)) is None:
         return None
     pod_claims.allocated = tuple(claim for claim in claims if claim not in open_claims)
-    _try_samples(state, showroom, pod_claims, candidates, offers)
+    _try_samples(state, sample_devices, pod_claims, candidates, offers)
     return offers
 
 
 def _try_samples(
     state: ClusterState,
-    showroom: Showroom,
+    sample_devices: SampleDevices,
     pod_claims: PodClaims,
     candidates: Sequence[Sample],
     offers: Offers,
 ) -> None:
     pod, volumes = pod_claims.pod, state.storage.of(pod_claims.pod)
-    searches = {e: showroom.search(pod_claims, e) for e in dict.fromkeys(s.equipment for s in candidates)}
+    searches = {
+        e: sample_devices.search(pod_claims, e) for e in dict.fromkeys(s.equipment for s in candidates)
+    }
     offers.unmatched = not any(search is None or search.matches for search in searches.values())
-    alone = {e: search.run(showroom.ledger(e)) if search else None for e, search in searches.items()}
+    alone = {e: search.run(sample_devices.ledger(e)) if search else None for e, search in searches.items()}
     refusing = []
     for sample in candidates:
         search, holds = searches[sample.equipment], alone[sample.equipment]

@@ -1,6 +1,6 @@
 """Plans the nodes that waiting pods need. Each pod takes the first of these places that it fits on:
 
-1. an existing node (:mod:`leftovers`);
+1. an existing node (:mod:`existing_nodes`);
 2. a copy of a sample that other pods have opened (:mod:`copies`);
 3. a new copy, in the first node group that names its DeviceClass and is below its maximum;
 4. one node of a kind that the group has not had yet, together with all pods that need it (:mod:`unseen`).
@@ -26,13 +26,13 @@ from sharing_affinity.api.placeholders import Wish
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.scaling.constraints import as_selector
 from sharing_affinity.engine.scaling.copies import Copies, Copy
+from sharing_affinity.engine.scaling.existing_nodes import ExistingNodes
 from sharing_affinity.engine.scaling.group_nodes import has_holder, members
-from sharing_affinity.engine.scaling.leftovers import Leftovers
 from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, has_rules
 from sharing_affinity.engine.scaling.offers import Offers, find_offers
+from sharing_affinity.engine.scaling.sample_devices import SampleDevices
 from sharing_affinity.engine.scaling.samples import Samples
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, Need, ScaleUp
-from sharing_affinity.engine.scaling.showroom import Showroom
 from sharing_affinity.engine.scaling.unseen import Unseen
 from sharing_affinity.engine.scaling.waiting import Batch, batches, first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -81,7 +81,7 @@ class Planner:
             for samples in self._samples.values():
                 yield from samples.refresh()
         if waiting:
-            plan = _Plan(state, Leftovers(state, self._placer, now), self._extract, result)
+            plan = _Plan(state, ExistingNodes(state, self._placer, now), self._extract, result)
             for key, group in groups.items():
                 needs = result.groups[group.name]
                 room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
@@ -104,10 +104,19 @@ class _Part:
 
 class _Plan:
     def __init__(
-        self, state: ClusterState, leftovers: Leftovers, extract: Callable[[], object], result: ScaleUp
+        self,
+        state: ClusterState,
+        existing_nodes: ExistingNodes,
+        extract: Callable[[], object],
+        result: ScaleUp,
     ) -> None:
-        self._state, self._leftovers, self._extract, self._result = state, leftovers, extract, result
-        self._showroom, self._neighbourhood = Showroom(state), Neighbourhood(state)
+        self._state, self._existing_nodes, self._extract, self._result = (
+            state,
+            existing_nodes,
+            extract,
+            result,
+        )
+        self._sample_devices, self._neighbourhood = SampleDevices(state), Neighbourhood(state)
         self._zones = {value for label, value in state.labelled if label == ZONE}
         self._parts: dict[str, _Part] = {}
         self._sharing: dict[tuple[str, str], tuple[_Part, Copy] | None] = {}
@@ -115,7 +124,7 @@ class _Plan:
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
         name = samples.group.name
-        copies = Copies(name, self._showroom, self._neighbourhood)
+        copies = Copies(name, self._sample_devices, self._neighbourhood)
         self._parts[name] = _Part(samples, needs, room, copies, Unseen(self._neighbourhood, self._zones))
 
     def make(self, waiting: Sequence[Batch]) -> Steps[None]:
@@ -124,13 +133,13 @@ class _Plan:
         for batch in waiting:
             pods = deque(batch.pods)
             if not batch.certain:
-                yield from self._use_leftovers(pods)
+                yield from self._use_existing_nodes(pods)
             if first := first_waiting(self._state, pods):
                 yield from self._add_nodes(first, pods)
             yield
         for part in self._parts.values():
             yield from self._sum_up(part)
-        self._result.expected = set(self._leftovers.planned)
+        self._result.expected = set(self._existing_nodes.planned)
 
     def _when_ready(self, pod: Pod, compute: Callable[[], T]) -> Steps[T | None]:
         for _ in range(_PATIENCE):
@@ -140,20 +149,20 @@ class _Plan:
                 return None
             except NotReady:
                 self._extract()
-                self._showroom.work()
+                self._sample_devices.work()
                 yield
         self._result.undecided_since = min(pod.meta.created, self._result.undecided_since or pod.meta.created)
         return None
 
-    def _use_leftovers(self, pods: deque[Pod]) -> Steps[None]:
+    def _use_existing_nodes(self, pods: deque[Pod]) -> Steps[None]:
         """Take the pods that fit on existing nodes out of ``pods``."""
-        leftovers, state = self._leftovers, self._state
-        nodes = yield from self._when_ready(pods[0], partial(leftovers.nodes_for, pods))
+        existing_nodes, state = self._existing_nodes, self._state
+        nodes = yield from self._when_ready(pods[0], partial(existing_nodes.nodes_for, pods))
         while nodes and pods:
             pod = pods[0]
             if not still_waits(state, pod) or any(key in self._sharing for key in _named_claims(pod)):
                 pods.popleft()
-            elif (yield from self._when_ready(pod, partial(leftovers.place, pod, nodes[-1]))):
+            elif (yield from self._when_ready(pod, partial(existing_nodes.place, pod, nodes[-1]))):
                 self._neighbourhood.count(pods.popleft(), state.nodes[nodes[-1]])
                 self._sharing |= dict.fromkeys(_named_claims(pod))
             elif still_waits(state, pod):
@@ -163,7 +172,7 @@ class _Plan:
     def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
         found: dict[_Part, Offers] = {}
         for part in (yield from self._parts_for(first)):
-            look = partial(find_offers, self._state, self._showroom, part.samples, pods)
+            look = partial(find_offers, self._state, self._sample_devices, part.samples, pods)
             if offers := (yield from self._when_ready(first, look)):
                 found[part] = offers
                 part.needs.unmatched += len(pods) * offers.unmatched

@@ -35,7 +35,7 @@ def group_status(
             f"waiting pods need more than {group.max_nodes} node(s); raise spec.maxNodes",
         )
         if orders.denied
-        else (GroupReason.BELOW_MAXIMUM, "spec.maxNodes keeps no pod waiting")
+        else (GroupReason.BELOW_MAXIMUM, "waiting pods need no more nodes than spec.maxNodes")
     )
     conditions = (
         make_condition(reasons.READY, problem is None, *ready),

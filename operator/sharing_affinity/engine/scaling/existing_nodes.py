@@ -27,7 +27,7 @@ class _Planned(NamedTuple):
     holds: list[tuple[DeviceId, Hold]]
 
 
-class Leftovers:
+class ExistingNodes:
     def __init__(self, state: ClusterState, placer: Placer, now: float) -> None:
         self._state, self._placer = state, placer
         self._soon = now + max(state.options.cool_down, state.options.fence_settle)

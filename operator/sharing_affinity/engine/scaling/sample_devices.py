@@ -50,31 +50,31 @@ class DeviceSearch(NamedTuple):
         return holds
 
 
-class _Exhibit(NamedTuple):
+class _Loaded(NamedTuple):
     node: Node
     held: tuple[tuple[DeviceId, Hold], ...]
     shared: tuple[DeviceId, ...]
 
 
-class Showroom:
+class SampleDevices:
     """All copies of an equipment use the same device names, each with a ledger of its own."""
 
     def __init__(self, real: ClusterState) -> None:
         options = replace(real.options, fence_settle=0.0)
         self._state = state = ClusterState(options, real.extractions, real.selectors)
         self._reader = ClaimReader(state)
-        self._exhibits: dict[Equipment, _Exhibit] = {}
+        self._loaded: dict[Equipment, _Loaded] = {}
         state.classes.update(real.classes)
         state.pool_cache.drivers.update(real.pool_cache.drivers)
         for rule in real.pool_cache.rules.values():
             if not rule.pool:
                 state.take("DeviceTaintRule", rule, _NOW)
 
-    def show(self, sample: Sample) -> None:
+    def load(self, sample: Sample) -> None:
         equipment, state = sample.equipment, self._state
-        if equipment in self._exhibits:
+        if equipment in self._loaded:
             return
-        tag = f"sample-{len(self._exhibits)}"
+        tag = f"sample-{len(self._loaded)}"
         state.take("Node", node := renamed(sample.node, tag), _NOW)
         for declared in equipment.metadata:
             meta = replace(declared.meta, name=f"{tag}/{declared.meta.name}")
@@ -84,7 +84,7 @@ class Showroom:
             copy = replace(member, meta=meta, pool=f"{tag}/{member.pool}", node_name=tag)
             state.take("ResourceSlice", copy, _NOW)
         pools = [node_pool.pool for node_pool in state.pool_cache.node_pools(node)]
-        self._exhibits[equipment] = _Exhibit(
+        self._loaded[equipment] = _Loaded(
             node,
             tuple(((driver, f"{tag}/{pool}", name), hold) for (driver, pool, name), hold in equipment.held),
             tuple((*pool.id, device.name) for pool in pools if pool.affinity for device in pool.devices),
@@ -93,11 +93,11 @@ class Showroom:
     def ledger(self, equipment: Equipment) -> Ledger:
         """The holders on a new copy."""
         ledger = Ledger()
-        ledger.place("overhead", self._exhibits[equipment].held)
+        ledger.place("overhead", self._loaded[equipment].held)
         return ledger
 
     def shared_devices(self, equipment: Equipment) -> tuple[DeviceId, ...]:
-        return self._exhibits[equipment].shared
+        return self._loaded[equipment].shared
 
     def work(self) -> None:
         """Do one step of what `NotReady` waits for. The real engine extracts the keys."""
@@ -119,7 +119,7 @@ class Showroom:
 
     def search(self, pod_claims: PodClaims, equipment: Equipment) -> DeviceSearch | None:
         """Prepare the search on copies. None: it cannot succeed. Raises `NotReady`."""
-        state, node = self._state, self._exhibits[equipment].node
+        state, node = self._state, self._loaded[equipment].node
         try:
             problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW, _MAX_STEPS)]
             if pod_claims.others:
