@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import time
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,8 @@ from sharing_affinity.kubeconfig.blocking import Login, Session
 MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
+BUSY_PAUSE = 0.1
+"""``Retry-After`` counts whole seconds, and the storage of a new kind is ready long before the first."""
 
 
 class ApiClient:
@@ -48,6 +51,7 @@ class ApiClient:
     ) -> Any:
         """One call; `path` starts with `/`. Returns decoded JSON, or text where the server answers with text.
 
+        Like kubectl, it repeats a call that gets 429 with ``Retry-After``, here for ``timeout`` seconds.
         Raises `ApiError` for a status of 400 or more and `OSError` when there is no answer.
         """
         __tracebackhide__ = True  # pytest shows the caller's line and the message
@@ -57,10 +61,15 @@ class ApiClient:
         # trip removes them).
         data = None if body is None else json.dumps(body, separators=(",", ":")).encode()
         seconds = timeout or self._timeout
-        try:
-            response = self._session.request(method, path, data, headers, (seconds, seconds))
-        except OSError as error:
-            raise ConnectionError(f"no answer to {method} {self.url}{path}: {error}") from None
+        deadline = time.monotonic() + seconds
+        while True:
+            try:
+                response = self._session.request(method, path, data, headers, (seconds, seconds))
+            except OSError as error:
+                raise ConnectionError(f"no answer to {method} {self.url}{path}: {error}") from None
+            if response.status != 429 or "Retry-After" not in response.headers or time.monotonic() > deadline:
+                break
+            time.sleep(BUSY_PAUSE)
         is_json = response.headers.get("Content-Type", "").startswith("application/json")
         answer = response.json() if is_json else response.data.decode()
         if response.status >= 400:

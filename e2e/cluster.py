@@ -128,7 +128,7 @@ class Cluster:
         conditions = definition["status"].get("conditions") or []
         if not any(c["type"] == "Established" and c["status"] == "True" for c in conditions):
             return False
-        # Established says that it is served soon: until its storage is there, reads answer 429.
+        # Established says that it is served soon. The first read starts its storage.
         spec = definition["spec"]
         for version in spec["versions"]:
             if version["served"]:

@@ -123,3 +123,24 @@ def test_a_component_that_fails_to_start_is_reported_with_its_log() -> None:
     with pytest.raises(ClusterError, match=r"(?s)apiserver ended with 1:.*NoSuchGate"):
         local.up(options)
     assert not paths.cluster_dir(options.name).exists()
+
+
+def test_a_kind_can_be_listed_while_its_storage_starts(control_plane: Cluster) -> None:
+    """The server answers 429 from the first request for a kind, or for a changed one, until its cache is
+    filled. kubectl waits that out."""
+    group = f"t{uuid.uuid4().hex[:8]}.example.com"
+    version = {"name": "v1", "served": True, "storage": True}
+    definition = {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"things.{group}"},
+        "spec": {"group": group, "scope": "Cluster", "names": {"kind": "Thing", "plural": "things"}},
+    }
+    for revision in range(5):
+        schema = {"openAPIV3Schema": {"type": "object", "description": str(revision)}}
+        definition["spec"]["versions"] = [{**version, "schema": schema}]
+        control_plane.api.apply(definition)
+        wait_for("the kind to be served", lambda: control_plane.request("GET", f"/apis/{group}/v1"))
+        for _ in range(10):
+            assert control_plane.request("GET", f"/apis/{group}/v1/things")["items"] == []
+    control_plane.request("DELETE", control_plane.api.resource_path(definition))
