@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 import structlog
-from harness.operator import Process, Site, install, running
+from harness.operator import SYSTEM, Process, Site, install, running
 from harness.scheduler import Scheduler, second_scheduler
 
 from e2e.cluster import Cluster
@@ -16,7 +16,9 @@ from e2e.cluster import Cluster
 
 @pytest.fixture(scope="module")
 def kubeconfig(control_plane: Cluster) -> Path:
-    """The operator's own, with its manifests applied."""
+    """The operator's own, with its manifests applied. The Lease of an earlier module is gone, because
+    commands take the settings of the last leader from it."""
+    control_plane.kubectl("delete", "--namespace", SYSTEM, "leases", "--all")
     return install(control_plane)
 
 
