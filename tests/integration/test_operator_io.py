@@ -21,6 +21,7 @@ import pytest
 from harness import objects as o
 from harness.faults import FaultProxy, Rule
 from harness.operator import FINALIZER, MERGE, RECORD, SYSTEM, account
+from structlog.testing import capture_logs
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError as ClusterApiError
@@ -637,6 +638,24 @@ async def test_a_silent_watch_is_noticed_and_renewed(
     # The server may have gone back to an earlier state, and a watch that resumes would not tell.
     await until("the list", lambda: feed.status.lists == 2)
     task.cancel()
+
+
+@pytest.mark.parametrize(("missed", "warnings"), [(False, []), (True, ["feed interrupted"])])
+async def test_silence_is_a_warning_only_if_a_change_was_missed(
+    client: Client, claims: Claims, proxy: FaultProxy, missed: bool, warnings: list[str]
+) -> None:
+    """A quiet cluster is silent too."""
+    proxy.add(Rule(watch=True, silent=0, times=1))
+    ours = replace(CLAIMS, field_selector=f"metadata.namespace={claims.namespace}")
+    claims.create("seen")
+    with capture_logs() as log:
+        feed, _, task = await collect(client, ours, silence=3.0)
+        await until("the watch", lambda: feed.status.watches == 1)
+        if missed:
+            claims.create("unseen")
+        await until("the list", lambda: feed.status.lists == 2)
+        task.cancel()
+    assert [entry["event"] for entry in log if entry["log_level"] == "warning"] == warnings
 
 
 REFUSALS = [{"answer": (code, "Fault")} for code in (403, 404, 429, 500, 503)]

@@ -211,7 +211,7 @@ class Reflector:
     """Keeps one kind up to date while `run` runs.
 
     ``deliver(kind, changes)`` is awaited with each batch of changes, in order. After ``silence`` seconds
-    without a byte a watch counts as dead; the server sends a bookmark about every minute. After
+    without a byte a watch counts as dead; the server usually sends a bookmark every minute. After
     ``stale_after`` seconds without contact `fresh` is false.
     """
 
@@ -237,6 +237,8 @@ class Reflector:
         self.delivered = 0
         #: The server was away, and may have returned with an earlier state.
         self._away = False
+        #: The last watch was silent. The next list shows whether it missed anything.
+        self._silent = False
         self._delivering = False
         self._watching: asyncio.Future[None] | None = None
         self._relist = asyncio.Event()
@@ -296,6 +298,7 @@ class Reflector:
                 if await self._watched():
                     continue
             except ApiError as error:
+                self._silent = False
                 if error.status == 410:
                     self.status.synced = False
                     log.info("relisting", kind=self.kind.kind, because=error.message)
@@ -316,10 +319,15 @@ class Reflector:
                     await self._pause(min(error.retry_after, 30.0))
                     continue
             except NoAnswerError as error:
-                self._trouble(str(error))
-                # A watch from a later resourceVersion than the server's is silent, without bookmarks.
-                silent = self.age() > 0.9 * self.silence
-                self._away |= silent or self.status.watches == watches
+                # A watch from a later resourceVersion than the server's is silent, without bookmarks. So is
+                # that of a kind without changes, unless etcd reports its progress often.
+                opened = self.status.watches > watches
+                self._silent = opened and self.age() > 0.9 * self.silence
+                self._away |= self._silent or not opened
+                if self._silent:
+                    self.status.problem = str(error)
+                else:
+                    self._trouble(str(error))
             else:
                 # The server ends every watch after some time. Nothing is wrong, and the next watch sends what
                 # happens meanwhile.
@@ -413,6 +421,7 @@ class Reflector:
         self.known.begin()
         await self._deliver(self.kind, [ListBegun()])
         page: asyncio.Future[Any] | None = None
+        changed = False
         try:
             while True:
                 self._heard()
@@ -422,6 +431,7 @@ class Reflector:
                         self._client.request("GET", self.kind.path, params={**params, "continue": more})
                     )
                 for changes in _slices(self.known.page(answer.get("items") or [])):
+                    changed = True
                     await self._deliver(self.kind, changes)
                     await asyncio.sleep(0)
                 if not more or page is None:
@@ -433,8 +443,10 @@ class Reflector:
         gone = self.known.end(answer["metadata"]["resourceVersion"])
         await self._deliver(self.kind, [*gone, *self._seen_again(), ListEnded()])
         self.delivered = self.known.resource_version
+        if self._silent and (changed or gone):
+            log.warning("feed interrupted", kind=self.kind.kind, problem=self.status.problem)
         self.status.served, self.status.problem, self.status.listed_from = True, "", begun
-        self._away = False
+        self._away = self._silent = False
         if not self._relist.is_set():
             self.status.synced = True
         await self._list_done()
