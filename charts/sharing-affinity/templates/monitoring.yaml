@@ -837,7 +837,7 @@ data:
           "gridPos": {
             "x": 0,
             "y": 14,
-            "w": 8,
+            "w": 12,
             "h": 8
           },
           "datasource": {
@@ -859,10 +859,14 @@ data:
             "defaults": {
               "unit": "short",
               "custom": {
-                "fillOpacity": 10,
-                "lineWidth": 1,
+                "fillOpacity": 40,
+                "lineWidth": 0,
                 "showPoints": "never",
-                "axisSoftMax": 1
+                "axisSoftMax": 1,
+                "stacking": {
+                  "mode": "normal",
+                  "group": "A"
+                }
               },
               "min": 0,
               "decimals": 0
@@ -893,7 +897,7 @@ data:
                     "id": "color",
                     "value": {
                       "mode": "shades",
-                      "fixedColor": "orange"
+                      "fixedColor": "blue"
                     }
                   }
                 ]
@@ -934,9 +938,9 @@ data:
           "title": "Use of capacity",
           "description": "Stranded capacity is free, but only for pods with the values of its lock. sharing-affinity capacity shows the locks, and what a drain would free.",
           "gridPos": {
-            "x": 8,
+            "x": 12,
             "y": 14,
-            "w": 8,
+            "w": 12,
             "h": 8
           },
           "datasource": {
@@ -958,8 +962,8 @@ data:
             "defaults": {
               "unit": "percentunit",
               "custom": {
-                "fillOpacity": 10,
-                "lineWidth": 1,
+                "fillOpacity": 0,
+                "lineWidth": 2,
                 "showPoints": "never"
               },
               "min": 0,
@@ -1047,9 +1051,9 @@ data:
           "title": "Why pods wait",
           "description": "A shortage ends with more devices or nodes. The categories user, driver and administrator name who has to act.",
           "gridPos": {
-            "x": 16,
-            "y": 14,
-            "w": 8,
+            "x": 0,
+            "y": 22,
+            "w": 12,
             "h": 8
           },
           "datasource": {
@@ -1071,10 +1075,14 @@ data:
             "defaults": {
               "unit": "short",
               "custom": {
-                "fillOpacity": 10,
-                "lineWidth": 1,
+                "fillOpacity": 40,
+                "lineWidth": 0,
                 "showPoints": "never",
-                "axisSoftMax": 1
+                "axisSoftMax": 1,
+                "stacking": {
+                  "mode": "normal",
+                  "group": "A"
+                }
               },
               "min": 0,
               "decimals": 0
@@ -1176,9 +1184,9 @@ data:
           "title": "Missing nodes",
           "description": "The new nodes that waiting pods need, and the pods that they would serve.",
           "gridPos": {
-            "x": 0,
+            "x": 12,
             "y": 22,
-            "w": 12,
+            "w": 7,
             "h": 8
           },
           "datasource": {
@@ -1217,7 +1225,38 @@ data:
               "min": 0,
               "decimals": 0
             },
-            "overrides": []
+            "overrides": [
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: nodes/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "orange"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: pods/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "blue"
+                    }
+                  }
+                ]
+              }
+            ]
           },
           "options": {
             "legend": {
@@ -1238,9 +1277,9 @@ data:
           "title": "Waiting time",
           "description": "From the creation of a pod until its allocations are written. Pods that still wait are not included.",
           "gridPos": {
-            "x": 12,
+            "x": 19,
             "y": 22,
-            "w": 12,
+            "w": 5,
             "h": 8
           },
           "datasource": {
@@ -1404,6 +1443,10 @@ data:
                       "mode": "shades",
                       "fixedColor": "red"
                     }
+                  },
+                  {
+                    "id": "custom.fillOpacity",
+                    "value": 0
                   }
                 ]
               }
@@ -1531,7 +1574,53 @@ data:
               "min": 0,
               "decimals": 0
             },
-            "overrides": []
+            "overrides": [
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: not ready/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "red"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: paused/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "purple"
+                    }
+                  }
+                ]
+              },
+              {
+                "matcher": {
+                  "id": "byRegexp",
+                  "options": "/: at maximum/"
+                },
+                "properties": [
+                  {
+                    "id": "color",
+                    "value": {
+                      "mode": "shades",
+                      "fixedColor": "orange"
+                    }
+                  }
+                ]
+              }
+            ]
           },
           "options": {
             "legend": {
