@@ -150,7 +150,8 @@ def namespace(request: pytest.FixtureRequest) -> Iterator[str]:
     others = ("two_nodes", "control_plane_1_36", "control_plane_1_38")
     chosen = next((name for name in others if name in request.fixturenames), "control_plane")
     cluster: Cluster = request.getfixturevalue(chosen)
-    name = f"t-{uuid.uuid4().hex[:8]}"
+    # Tests use the last part as a name. PyYAML would not quote 12e34567, which kubectl reads as a number.
+    name = f"t-x{uuid.uuid4().hex[:7]}"
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
     try:
         local.wait_usable(cluster, name)
