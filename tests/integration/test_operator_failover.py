@@ -597,9 +597,14 @@ def test_sigint_is_a_graceful_stop_too(kubeconfig: Path) -> None:
 def test_a_deleted_view_is_restored(kubeconfig: Path, site: Site) -> None:
     site.publish(site.node("n1"))
     path = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
-    with running(kubeconfig, *FAST):
-        views = eventually("a view", lambda: site.cluster.request("GET", path)["items"])
-        for view in views:
-            site.cluster.request("DELETE", f"{path}/{view['metadata']['name']}")
-        # The audit needs a bookmark of the watch, which comes about every minute.
-        eventually("the views", lambda: len(site.cluster.request("GET", path)["items"]) == len(views), 150)
+
+    def written() -> str:
+        views = site.cluster.request("GET", path)["items"]
+        ours = (view for view in views if view["spec"]["driver"] == site.driver and "status" in view)
+        return next((view["metadata"]["name"] for view in ours), "")
+
+    # The audit waits until the watch of claims has passed its list. Without events, that takes a new list.
+    with running(kubeconfig, *FAST, "--watch-silence=3"):
+        name = eventually("the view", written)
+        site.cluster.request("DELETE", f"{path}/{name}")
+        assert eventually("the view again", written) == name
