@@ -205,11 +205,13 @@ def test_a_deleted_group_leaves_no_placeholder(fleet):
 )
 def test_stored_placeholders_have_the_form_that_the_autoscaler_needs(fleet, autoscaler, resources):
     """No test runs Cluster Autoscaler, so these are its rules."""
-    node = one_full_node(fleet, autoscaler=autoscaler)
+    # No ask pod until all pods wait: one that was made for the first of them would stay.
+    node = one_full_node(fleet, autoscaler=autoscaler, maxNodes=1)
     elsewhere = {"matchExpressions": [{"key": HOSTNAME, "operator": "NotIn", "values": [node]}]}
     affinity = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [elsewhere]}}}
     fleet.run("c", 3, cpu="1", nodeSelector={ZONE: "a"}, affinity=affinity)
     fleet.until("all pods to count", lambda: fleet.status()["waitingPods"] == 3)
+    fleet.declare(autoscaler=autoscaler)
     asks(fleet, 1)
     (keep,), (ask,) = fleet.pods(KEEP), fleet.pods(ASK)
 
