@@ -67,7 +67,11 @@ def test_explain_has_the_leaders_settings_and_notices_its_end(kubeconfig, site):
 
     with running(kubeconfig, "--scheduler-names=other", "--fence-settle=1h", *QUICK_LEASE) as operator:
         assert said() == (1, "FailedAffinityAllocation", {"TAINTED_LATELY"})
-        assert said("--scheduler-names=default-scheduler") == (1, "NotOurs", {"OTHER_SCHEDULER"})
+        assert said("--scheduler-names=default-scheduler") == (
+            1,
+            "SharingAffinityUnsupported",
+            {"OTHER_SCHEDULER"},
+        )
         operator.kill()
     eventually("explain to notice", lambda: said() == (1, "OperatorUnavailable", {"NO_LEADER"}))
     assert "no operator leads" in command(viewer, "explain", "pod", "pod").stdout

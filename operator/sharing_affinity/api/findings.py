@@ -42,8 +42,9 @@ class Cause(Enum):
     # Another component is responsible.
     ENDED = ("the pod has ended, or is being deleted", "there is nothing to do", Actor.NOBODY)
     OTHER_SCHEDULER = (
-        "scheduler {scheduler} places the pod",
-        "see the pod's Events, or add the scheduler to the operator's --scheduler-names",
+        "scheduler {scheduler} places the pod, and the operator allocates no device for its pods",
+        "for a device with sharing affinity, use the default scheduler, or see "
+        "docs/limitations.md#other-schedulers",
         Actor.ADMINISTRATOR,
     )
     GATED = (
@@ -239,8 +240,8 @@ class Cause(Enum):
         Actor.DRIVER,
     )
     LOST_ALLOCATION = (
-        "a claim of the pod lost its allocation on node {node}, and cannot get another there",
-        "delete the pod",
+        "a claim of the pod lost its allocation on node {node} or never had one, and cannot get one there",
+        "delete the pod; if it sets spec.nodeName, use a nodeSelector instead",
         Actor.OWNER,
     )
     MISSING_PVC = (

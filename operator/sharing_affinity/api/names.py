@@ -54,6 +54,11 @@ limit for all evaluations of one request: every extractor on every config in sco
 MAX_RESULTS_PER_CLAIM: Final = 32
 """Maximum number of devices of a claim (``AllocationResultsMaxSize`` upstream)."""
 DEFAULT_SCHEDULER: Final = "default-scheduler"
+SERVED_SCHEDULERS: Final = (DEFAULT_SCHEDULER, "gke.io/optimize-utilization-scheduler")
+"""Served by default. GKE gives ordinary pods the second name, a profile of its kube-scheduler."""
+VERIFY: Final = "sharing-affinity-verify"
+"""``verify`` passes the policy on allocations with this field manager, in namespaces with this prefix."""
+EXAMPLE_DRIVERS: Final = (f"nic.{GROUP}", f"fpga.{GROUP}")
 VIEW_ROLE: Final = "sharing-affinity-view"
 """The ClusterRole that may read all that the commands look at."""
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+_SCHEDULERS = "default-scheduler,gke.io/optimize-utilization-scheduler"
 
 
 def add_cluster(parser: argparse.ArgumentParser) -> None:
@@ -124,9 +125,10 @@ def truth(text: str) -> bool:
 def add_schedulers(parser: argparse._ActionsContainer) -> None:
     parser.add_argument(
         "--scheduler-names",
-        default="default-scheduler",
+        default=_SCHEDULERS,
         metavar="NAME,...",
-        help="allocate for pods with these schedulerNames (default: default-scheduler)",
+        help="allocate for pods with these schedulerNames; list only profiles of kube-scheduler "
+        f"(default: {_SCHEDULERS})",
     )
 
 

@@ -43,7 +43,7 @@ class Options:
     """Feature gate DRASharingAffinity. Off: no affinity pool is used."""
     scoring: bool = True
     """Feature gate DRASharingAffinityScoring. Off: upstream's first-fit order, and nodes by name."""
-    scheduler_names: frozenset[str] = frozenset({names.DEFAULT_SCHEDULER})
+    scheduler_names: frozenset[str] = frozenset(names.SERVED_SCHEDULERS)
     rule_fences: bool = False
     """A DeviceTaintRule of a beta version may fence a pool, too. Only for clusters with Kubernetes 1.36 whose
     schedulers support these rules."""

@@ -108,7 +108,7 @@ def test_pods_of_another_scheduler():
     pod = running("batch", "A", schedulerName="volcano")
     (found,) = wrong(*pod)
     assert found.startswith("pod default/batch: scheduler volcano")
-    assert found.endswith("add volcano to the operator's --scheduler-names")
+    assert found.endswith("docs/limitations.md#other-schedulers")
     assert wrong(*pod, scheduler_names=frozenset({"volcano"})) == []
 
 

@@ -62,7 +62,7 @@ def of_finding(finding: Finding) -> Obstacle:
 
 def other_scheduler(name: str) -> Obstacle:
     problem = f"scheduler {name} cannot allocate fenced devices, and the operator does not serve its pods"
-    return Obstacle(problem, f"add {name} to the operator's --scheduler-names")
+    return Obstacle(problem, Cause.OTHER_SCHEDULER(scheduler=name).advice)
 
 
 def extended_resource(name: str) -> Obstacle:

@@ -14,6 +14,7 @@ from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec
 from sharing_affinity.api.classes import DeviceConfig
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.lenient import lenient_claim
+from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -92,7 +93,8 @@ class ClaimReader:
         if pod is None or pod.finished or pod.meta.deleting:
             return NotServed(Reason.NOT_OURS, Cause.ENDED())
         if pod.scheduler not in state.options.scheduler_names:
-            return NotServed(Reason.NOT_OURS, Cause.OTHER_SCHEDULER(scheduler=pod.scheduler))
+            reason = Reason.UNSUPPORTED if self._needs_operator(pod) else Reason.NOT_OURS
+            return NotServed(reason, Cause.OTHER_SCHEDULER(scheduler=pod.scheduler))
         claims: list[Claim] = []
         for entry in pod.claims:
             if entry.not_needed:
@@ -152,6 +154,16 @@ class ClaimReader:
         if pod.group and (self._lacks_group(pod) or len(groups.members(pod).ready) < groups.needed(pod)):
             return False
         return self._unserved(PodClaims(pod, tuple(claims))) is None
+
+    def _needs_operator(self, pod: Pod) -> bool:
+        """Whether only affinity pools can serve a request of the pod. Raises :class:`NotReady`."""
+        state = self._state
+        if state.pool_cache.stale:
+            raise NotReady(hints.RULES_APPLIED)
+        claims = [claim for claim in state.claims_of(pod) if state.allocation_of(claim) is None]
+        state.device_index.require(self.signatures(claims), pod.meta.namespace)
+        requests = (ways for claim in claims for ways in self._wishes(0, claim))
+        return any(map(_is_behind_fence, requests)) or self._extended_problem(pod) is not None
 
     def _awaited_group(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request without any device, whose DeviceClass a node group names."""
@@ -444,6 +456,13 @@ def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: l
 def _is_in_stock(alternatives: Alternatives) -> bool:
     """Whether ordinary pools have a matching device for every request."""
     return all(any(m.stock for alternative in ways for m in alternative.matches) for ways in alternatives)
+
+
+def _is_behind_fence(ways: Sequence[Alternative]) -> bool:
+    """Whether a request has matching devices, and the taint hides all of them from a scheduler."""
+    fenced = [way for way in ways if any(matches.affinity for matches in way.matches)]
+    tolerant = any(toleration.tolerates(FENCE) for way in fenced for toleration in way.spec.tolerations)
+    return bool(fenced) and not tolerant and not _is_in_stock((tuple(ways),))
 
 
 def _newer_class(alternatives: Alternatives) -> DeviceClass | None:

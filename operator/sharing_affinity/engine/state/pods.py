@@ -34,7 +34,7 @@ class PodTracker:
         claims: Mapping[ClaimKey, Claim],
         assumptions: Assumptions,
     ) -> None:
-        self._options, self._nodes, self._claims, self._assumptions = options, nodes, claims, assumptions
+        self._nodes, self._claims, self._assumptions = nodes, claims, assumptions
         self.pods: dict[PodKey, Pod] = {}
         self.usage = Usage()
         self.pending = PendingPods()
@@ -53,7 +53,7 @@ class PodTracker:
         self.scheduler_seen = float("-inf")
         """When kube-scheduler last placed or refused a pod."""
         self.bare: dict[PodKey, float] = {}
-        """Bound pods with an unallocated claim, and since when."""
+        """Pods with a node and an unallocated claim, and since when."""
         self.asleep: dict[PodKey, None] = {}
         """Pods that may preempt, and that kube-scheduler does not try again for their allocation."""
         self.marked: dict[PodKey, None] = {}
@@ -73,8 +73,8 @@ class PodTracker:
         for key in self._claim_keys(pod):
             self._link(key, pod)
         if pod.node_name:
-            if before is not None and not before.node_name:
-                # Its last answer was about a pod without a node, and must not delay a repair.
+            if before is not None and not (before.node_name and before.scheduled == pod.scheduled):
+                # Its last answer was about a pod that was not scheduled, and must not delay a repair.
                 self.pending.drop(pod.key)
             self._note_missing(pod, now)
         elif before is None or not _same_request(before, pod):
@@ -156,13 +156,8 @@ class PodTracker:
             self.node_backoff.told[pod.key] = pod.meta.resource_version
 
     def _waits(self, pod: Pod) -> bool:
-        """Whether the operator may have to allocate a claim for the pod."""
-        if (
-            pod.finished
-            or pod.meta.deleting
-            or pod.gates
-            or pod.scheduler not in self._options.scheduler_names
-        ):
+        """Whether the operator may have to allocate a claim for the pod, or to say why it does not."""
+        if pod.finished or pod.meta.deleting or pod.gates:
             return False
         if pod.node_name:
             return pod.key in self.bare
@@ -190,8 +185,8 @@ class PodTracker:
                 self._note_missing(self.pods[key], now)
 
     def _note_missing(self, pod: Pod, now: float) -> None:
-        """Note whether a bound pod has an unallocated claim."""
-        claims = (self._claims.get(key) for key in self._claim_keys(pod)) if pod.scheduled else ()
+        """Note whether a pod with a node has an unallocated claim."""
+        claims = (self._claims.get(key) for key in self._claim_keys(pod))
         if any(c is not None and self._assumptions.allocation_of(c) is None for c in claims):
             self.bare.setdefault(pod.key, now)
         else:

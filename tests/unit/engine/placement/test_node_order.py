@@ -446,7 +446,7 @@ def test_anti_affinity_of_running_pods_counts_too() -> None:
     ("spec", "says"),
     [
         ({"schedulingGates": [{"name": "g"}]}, ""),
-        ({"schedulerName": "other"}, ""),
+        ({"schedulerName": "other"}, "scheduler other places the pod"),
         ({"nodeName": "node-a"}, "spec.nodeName is set"),
         ({"resourceClaims": [{"name": "c", "resourceClaimName": "pod", "future": {"x": 1}}]}, "future"),
     ],

@@ -94,8 +94,18 @@ def test_a_bound_pod_that_cannot_get_its_device_back_gets_a_reason() -> None:
 def test_a_pod_created_with_a_node_name_is_not_served() -> None:
     w = two()
     w.show(o.claim("claim", "A"), o.pod("pod", ["claim"], nodeName="node-a"))
-    assert w.engine.pods() == ()
+    assert w.engine.pods() == (("default", "pod"),)
     assert isinstance(w.decide("pod"), NotServed)
+
+
+def test_a_pod_with_a_node_name_gets_a_device_once_its_kubelet_reports_it() -> None:
+    w = two()
+    w.show(o.claim("claim", "A"), o.pod("pod", ["claim"], nodeName="node-b"))
+    assert [type(d.decision) for d in w.engine.run_until_settled(w.now, w.new_uuid)][-1] is NotServed
+    w.now += 60.0
+    bind(w, "pod", ["claim"], "node-b")
+    decisions = [d.decision for d in w.engine.run_until_settled(w.now, w.new_uuid)]
+    assert [d.node for d in decisions if isinstance(d, Placed)] == ["node-b"]
 
 
 def test_a_claim_goes_where_one_of_its_pods_is_nominated() -> None:
