@@ -26,7 +26,7 @@ operator:
   extractorErrors: abort
   # For a pod that waits for a lock. off: nothing. close: close a device to less important pods. evict: also evict its holders; this lets the operator evict pods.
   lockPreemption: "off"
-  # Flags of `sharing-affinity run`, such as --scheduler-names=default-scheduler,batch
+  # Flags of `sharing-affinity run`, such as --self-tainting-drivers=nic.example.com
   extraArgs: []
   # The priority class of the pods.
   priorityClassName: system-cluster-critical
@@ -82,7 +82,7 @@ webhook:
   # Merged into the container's securityContext, which has a read-only file system and no capabilities.
   securityContext: {}
 
-# Admission policies that keep users from bypassing the operator.
+# Admission policies that keep users and schedulers from bypassing the operator.
 policies:
   enabled: true
   # Comma-separated. Claims in these namespaces can bypass the operator.

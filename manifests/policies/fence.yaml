@@ -2,8 +2,8 @@
 # them. A claim that tolerates this taint would let kube-scheduler allocate them as well: two allocators for one device.
 #
 # Claims that tolerate the taint by name are refused. Claims that tolerate every taint are refused only if their
-# DeviceClass matches such devices: the operator lists these classes in a ConfigMap, the parameter of
-# sharing-affinity-fence-classes. All other claims are left alone.
+# DeviceClass matches such devices: the operator lists these classes in the DeviceClass sharing-affinity-fence, the
+# parameter of sharing-affinity-fence-tolerations. All other claims are left alone.
 #
 # Requests with adminAccess may tolerate anything, since they hold no device. Tolerations for another effect than
 # NoSchedule do not matter. An update that leaves the spec alone is never refused.
@@ -28,6 +28,10 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [resourceclaims]
         scope: "*"
+  matchConditions:
+    # A missing list of requests is null, unlike other missing fields.
+    - name: has-requests
+      expression: dyn(object.spec).?devices.?requests.orValue(null) != null
   variables:
     # Namespaces, comma-separated, whose claims may tolerate the taint, to debug a device without the operator.
     - name: exemptNamespaces
@@ -79,6 +83,9 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [resourceclaimtemplates]
         scope: "*"
+  matchConditions:
+    - name: has-requests
+      expression: dyn(object.spec).spec.?devices.?requests.orValue(null) != null
   variables:
     # Namespaces, comma-separated, whose claims may tolerate the taint, to debug a device without the operator.
     - name: exemptNamespaces
@@ -115,15 +122,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: sharing-affinity-fence-classes
+  name: sharing-affinity-fence-tolerations
   labels:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   # Claims of other drivers must not fail because the parameter cannot be read.
   failurePolicy: Ignore
   paramKind:
-    apiVersion: v1
-    kind: ConfigMap
+    apiVersion: resource.k8s.io/v1
+    kind: DeviceClass
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -131,7 +138,7 @@ spec:
     resourceRules:
       - apiGroups: [resource.k8s.io]
         apiVersions: [v1]
-        operations: [CREATE, UPDATE]
+        operations: [CREATE]
         resources: [resourceclaims, resourceclaimtemplates]
         scope: "*"
   variables:
@@ -140,24 +147,26 @@ spec:
       expression: "''"
     - name: exempt
       expression: variables.exemptNamespaces.split(',').exists(n, n.trim() == request.namespace)
-    - name: unchanged
-      expression: oldObject != null && oldObject.spec == object.spec
-    - name: spec
-      expression: "request.kind.kind == 'ResourceClaimTemplate' ? dyn(object).spec.spec : dyn(object).spec"
+    - name: listed
+      expression: >-
+        (request.kind.kind == 'ResourceClaimTemplate' ? dyn(object).spec.spec : dyn(object).spec)
+        .?devices.?requests.orValue(null)
     # The requests, and every alternative of firstAvailable as a request of its own.
     - name: requests
       expression: >-
-        variables.spec.?devices.?requests.orValue([]).map(r,
+        (variables.listed == null ? [] : variables.listed).map(r,
           has(r.exactly) ? dyn([r.exactly]) : dyn(r.?firstAvailable.orValue([]))
         ).flatten().filter(r, !r.?adminAccess.orValue(false))
+    - name: fencedClasses
+      expression: params.metadata.annotations['sharingaffinity.dev/fenced-classes'].split(',')
     # Classes of requests that tolerate every taint: a toleration without a key.
     - name: refused
       expression: >-
-        variables.requests.filter(r, r.deviceClassName in params.?data.orValue({}) &&
-          r.?tolerations.orValue([]).exists(t,
-            t.?key.orValue('') == '' && t.?effect.orValue('') in ['', 'NoSchedule'])).map(r, r.deviceClassName)
+        variables.requests.filter(r, r.?tolerations.orValue([]).exists(t,
+          t.?key.orValue('') == '' && t.?effect.orValue('') in ['', 'NoSchedule'])
+        ).map(r, r.deviceClassName).filter(name, name in variables.fencedClasses)
   validations:
-    - expression: variables.exempt || variables.unchanged || variables.refused.size() == 0
+    - expression: variables.exempt || variables.refused.size() == 0
       reason: Forbidden
       messageExpression: >-
         'requests for DeviceClass ' + variables.refused[0] + ' must not tolerate every taint: the class matches devices '
@@ -166,14 +175,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: sharing-affinity-fence-classes
+  name: sharing-affinity-fence-tolerations
   labels:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
-  policyName: sharing-affinity-fence-classes
+  policyName: sharing-affinity-fence-tolerations
   validationActions: [Deny]
   # Made by the operator. Without it nothing is refused.
   paramRef:
-    name: sharing-affinity-fenced-classes
-    namespace: sharing-affinity-system
+    selector:
+      matchLabels:
+        sharingaffinity.dev/parameter: fence
     parameterNotFoundAction: Allow

@@ -34,7 +34,9 @@ spec:
             (k in variables.before && variables.before[k] == variables.after[k])) &&
           variables.before.all(k, !k.startsWith('sharingaffinity.dev/') || k in variables.after))
       reason: Forbidden
-      message: annotations sharingaffinity.dev/ on claims are written by the sharing-affinity operator alone
+      message: >-
+        annotations sharingaffinity.dev/ on claims are written by the sharing-affinity operator alone. Keep them as they
+        are stored: use kubectl apply, or replace the claim with a manifest that has no metadata.creationTimestamp
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -123,3 +125,49 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   policyName: sharing-affinity-restored-claims
+---
+# `kubectl replace`, and Argo CD with Replace=true, send a manifest instead of a changed copy of the stored claim. The
+# allocation stays, so the record has to stay too. So does the finalizer: without it, the claim could be deleted under
+# its pod, and its lock with it. A manifest has no creationTimestamp. Other updates must not match, as above.
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-replaced-claims
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  failurePolicy: Fail
+  reinvocationPolicy: Never
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups: [resource.k8s.io]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [resourceclaims]
+        scope: "*"
+  matchConditions:
+    - name: a-manifest-replaces-a-record
+      expression: >-
+        dyn(object.metadata).?creationTimestamp.orValue(null) == null &&
+        'sharingaffinity.dev/allocation' in oldObject.metadata.?annotations.orValue({})
+  mutations:
+    - patchType: ApplyConfiguration
+      applyConfiguration:
+        expression: >-
+          Object{metadata: Object.metadata{
+            annotations: {
+              'sharingaffinity.dev/allocation': string(oldObject.metadata.annotations['sharingaffinity.dev/allocation'])},
+            finalizers: oldObject.metadata.?finalizers.orValue([]).filter(name,
+              name == 'resource.kubernetes.io/delete-protection')}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-replaced-claims
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  policyName: sharing-affinity-replaced-claims

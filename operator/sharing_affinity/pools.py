@@ -41,8 +41,8 @@ REMEDIES: Final = {
     PoolState.FENCED_WITHOUT_METADATA: "create a SharingAffinityDriver for the driver, or remove the taint",
     PoolState.GATE_OFF: "turn the feature gate on in the operator",
     PoolState.BREACHED: (
-        "upgrade every kube-scheduler to Kubernetes 1.37, then renew the DeviceTaintRule: set its "
-        "spec.taint.timeAdded to null"
+        "repair the admission policies or upgrade every kube-scheduler to Kubernetes 1.37, then renew the "
+        "DeviceTaintRule: set its spec.taint.timeAdded to null"
     ),
 }
 """What has to happen before a pool in this state can be used."""

@@ -1,4 +1,5 @@
-"""A second kube-scheduler behind a fault proxy. Its profile refuses nodes that the operator accepts."""
+"""Further kube-schedulers: one behind a fault proxy, whose profile refuses nodes that the operator accepts,
+and one that reads no DeviceTaintRules."""
 
 import json
 import subprocess
@@ -6,7 +7,7 @@ import threading
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from e2e import state
+from e2e import build, state, versions
 from harness.faults import FaultProxy, Rule
 from harness.operator import eventually
 
@@ -15,6 +16,8 @@ PICKY = "picky"
 LIKED = {"liked": "yes"}
 #: Flags of an operator that serves both schedulers.
 SERVED = ("--scheduler-names", f"default-scheduler,{PICKY}")
+#: The profiles of the scheduler that reads no rules. Tests give the operator only the first name.
+BLIND, UNLISTED = "blind", "unlisted"
 
 
 @dataclass
@@ -43,6 +46,22 @@ def second_scheduler(site, folder):
                 yield scheduler
             finally:
                 process.kill()
+
+
+@contextmanager
+def blind_scheduler(cluster, folder):
+    """It tries a refused pod again every second, so that it would find any gap."""
+    config = folder / "blind.json"
+    profiles = [{"schedulerName": name} for name in (BLIND, UNLISTED)]
+    settings = {**_configuration(cluster.kubeconfig), "profiles": profiles, "podMaxBackoffSeconds": 1}
+    config.write_text(json.dumps(settings))
+    (binaries,) = build.ensure(versions.kubernetes(cluster.kubernetes))
+    flags = [f"--config={config}", "--secure-port=0", "--feature-gates=DRADeviceTaintRules=false"]
+    with subprocess.Popen([binaries / "kube-scheduler", *flags], stderr=subprocess.DEVNULL) as process:
+        try:
+            yield
+        finally:
+            process.kill()
 
 
 def _configuration(kubeconfig):

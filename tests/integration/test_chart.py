@@ -149,6 +149,13 @@ def test_the_manual_changes_the_pause_image_as_helm_does(helm, kubectl, home, tm
     assert kustomized(kubectl, str(tmp_path)) == rendered(helm, values)
 
 
+def test_the_manual_exempts_namespaces_as_helm_does(helm, kubectl, home, tmp_path):
+    (patches,) = re.findall(r'\(exemption\)"\n(.*?)```', (ROOT / "docs/install.md").read_text(), re.DOTALL)
+    overlay = os.path.relpath(ROOT / "manifests/overlays/default", tmp_path)
+    (tmp_path / "kustomization.yaml").write_text(f"resources: [{overlay}]\n{patches}")
+    assert kustomized(kubectl, str(tmp_path)) == rendered(helm, r"--set=policies.exemptNamespaces=debug\,lab")
+
+
 def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
     full = rendered(helm)
     without = rendered(helm, "--set", "networkPolicy.enabled=false")
@@ -205,7 +212,7 @@ def test_values(helm: str, home: None, tmp_path: Path) -> None:
     (container,) = deployment["spec"]["template"]["spec"]["containers"]
     assert container["image"] == "example.com/op:9"
     assert container["args"] == ["webhook", "--certificate-lifetime=86400"]
-    for kind in ("claims", "templates", "classes"):
+    for kind in ("claims", "templates", "tolerations", "allocations"):
         policy = found["ValidatingAdmissionPolicy", "", f"sharing-affinity-fence-{kind}"]
         variables = {variable["name"]: variable["expression"] for variable in policy["spec"]["variables"]}
         assert variables["exemptNamespaces"] == "'debug,lab'"

@@ -19,6 +19,7 @@ from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.fixtures import CRDS
+from sharing_affinity.api import policy_parameter
 
 KEY = "sharingaffinity.dev/managed"
 
@@ -50,8 +51,7 @@ def policies(control_plane: Cluster) -> Cluster:
 def enforce(cluster: Cluster) -> None:
     """Apply what ships, and wait until the policies refuse."""
     install(cluster)
-    parameter = {"name": "sharing-affinity-fenced-classes", "namespace": SYSTEM}
-    cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": parameter, "data": {NIC: ""}})
+    cluster.apply(policy_parameter.encode([NIC]))
     annotated = {"metadata": {"annotations": {RECORD: "x"}}, **claim()}
     path = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaimtemplates?dryRun=All"
     for spec in (annotated, claim(BY_NAME[0]), claim(EVERYTHING[0])):
@@ -227,14 +227,15 @@ def test_an_exempt_namespace(policies: Cluster, user: User) -> None:
         policies.request("PATCH", path, {"spec": {"variables": stored}}, content_type=MERGE)
 
 
-def test_claims_are_accepted_without_the_namespace_of_the_operator(own_control_plane: Cluster) -> None:
+def test_claims_are_accepted_without_the_parameter(own_control_plane: Cluster) -> None:
     """Whoever deletes it must not block every claim of the cluster."""
     enforce(own_control_plane)
     path = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
     everything = {"metadata": {"name": "c"}, "spec": claim(EVERYTHING[0])["spec"]}
     refused(lambda: own_control_plane.request("POST", path, everything))
+    own_control_plane.kubectl("delete", "deviceclass", policy_parameter.NAME)
     own_control_plane.kubectl("delete", "namespace", SYSTEM)
-    own_control_plane.request("POST", path, everything)
+    wait_for("the claim to be accepted", lambda: own_control_plane.request("POST", path, everything))
     by_name = {"metadata": {"name": "d"}, "spec": claim(BY_NAME[0])["spec"]}
     refused(lambda: own_control_plane.request("POST", path, by_name))
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from harness import objects as o
+from harness.admission import PARAMETER, may_tolerate
 from harness.faults import FaultProxy
 from harness.operator import MERGE, SYSTEM, Process, Site, eventually
 
@@ -18,9 +19,9 @@ from sharing_affinity.engine import Applied, Engine
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.writes import policy_parameter
-from sharing_affinity.runtime.writes.policy_parameter import NAME, PolicyParameter
+from sharing_affinity.runtime.writes.policy_parameter import PolicyParameter
 
-CONFIG_MAP = f"/api/v1/namespaces/{SYSTEM}/configmaps/{NAME}"
+LISTED = "sharingaffinity.dev/fenced-classes"
 FLAGS = ("--fence-settle", "0.2")
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"
 
@@ -35,40 +36,26 @@ def selecting(expression: str) -> dict[str, Any]:
     return {"selectors": [{"cel": {"expression": expression}}]}
 
 
-def accepts(site: Site, device_class: str) -> bool:
-    """Whether a claim of this class may tolerate every taint."""
-    request = {"deviceClassName": device_class, "tolerations": [{"operator": "Exists"}]}
-    spec = {"devices": {"requests": [{"name": "r", "exactly": request}]}}
-    body = {"metadata": {"generateName": "c-"}, "spec": spec}
-    try:
-        site.cluster.request("POST", site.path("claim") + "?dryRun=All", body)
-    except ApiError as error:
-        if f"requests for DeviceClass {device_class} must not tolerate every taint" in error.message:
-            return False
-        raise
-    return True
-
-
 def test_the_policy_applies_only_to_classes_with_fenced_devices(operator: Process, site: Site) -> None:
     gpu = add_class(site, "gpu", 'device.driver == "gpu.example.com"')
     later = add_class(site, "later", 'device.driver == "gpu.example.com"')
     # No device of the driver is there yet.
-    assert accepts(site, site.device_class)
+    assert may_tolerate(site, site.device_class)
     site.publish(site.node("n1"))
-    eventually("the class to be listed", lambda: not accepts(site, site.device_class), process=operator)
-    assert accepts(site, gpu)
-    assert accepts(site, later)
+    eventually("the class to be listed", lambda: not may_tolerate(site, site.device_class), process=operator)
+    assert may_tolerate(site, gpu)
+    assert may_tolerate(site, later)
 
     change = {"spec": selecting(f'device.driver in ["{site.driver}", "gpu.example.com"]')}
     site.cluster.request("PATCH", f"{CLASSES}/{later}", change, content_type=MERGE)
-    eventually("a changed class to be listed", lambda: not accepts(site, later), process=operator)
+    eventually("a changed class to be listed", lambda: not may_tolerate(site, later), process=operator)
     new = add_class(site, "new", 'device.driver != "gpu.example.com"')
-    eventually("a new class to be listed", lambda: not accepts(site, new), process=operator)
-    assert accepts(site, gpu)
+    eventually("a new class to be listed", lambda: not may_tolerate(site, new), process=operator)
+    assert may_tolerate(site, gpu)
 
     site.withdraw(f"n1-{site.tag}")
-    eventually("all to be free again", lambda: accepts(site, site.device_class), process=operator)
-    assert accepts(site, later)
+    eventually("all to be free again", lambda: may_tolerate(site, site.device_class), process=operator)
+    assert may_tolerate(site, later)
 
 
 async def test_a_changed_or_deleted_list_of_classes_is_restored(
@@ -85,7 +72,7 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
 
     def stored() -> set[str] | None:
         try:
-            return set(control_plane.request("GET", CONFIG_MAP).get("data") or {})
+            return set(control_plane.request("GET", PARAMETER)["metadata"]["annotations"][LISTED].split(","))
         except ApiError:
             return None
 
@@ -106,20 +93,20 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
             task = asyncio.create_task(parameter.run())
             await becomes({"nic", "all"})
             writes, reads = sent("PATCH"), sent("GET")
-            while sent("GET") < reads + 3:  # noqa: ASYNC110 - the proxy has no event
+            while sent("GET") < reads + 6:  # noqa: ASYNC110 - the proxy has no event
                 await asyncio.sleep(0.02)
             assert sent("PATCH") == writes
 
-            edited = {"data": {"nic": None, "gpu": ""}}
-            control_plane.request("PATCH", CONFIG_MAP, edited, content_type=MERGE)
+            edited = {"metadata": {"annotations": {LISTED: "all,gpu"}}}
+            control_plane.request("PATCH", PARAMETER, edited, content_type=MERGE)
             await becomes({"nic", "all"})
-            control_plane.request("DELETE", CONFIG_MAP)
+            control_plane.request("DELETE", PARAMETER)
             await becomes({"nic", "all"})
 
             leading = False
             await asyncio.sleep(2)  # a round that has begun ends
             reads = sent("GET")
-            control_plane.request("DELETE", CONFIG_MAP)
+            control_plane.request("DELETE", PARAMETER)
             await asyncio.sleep(0.5)
             assert sent("GET") == reads
             assert stored() is None

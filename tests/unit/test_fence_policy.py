@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from sharing_affinity.api import policy_parameter
 from sharing_affinity.manifests import admission
 
 Json = dict[str, Any]
@@ -15,7 +16,7 @@ def allowed(policy: Json) -> bool:
     tolerant = {"deviceClassName": "c", "tolerations": [{"key": "sharingaffinity.dev/managed"}]}
     spec = {"devices": {"requests": [{"name": "r", "exactly": tolerant}]}}
     raw = {"kind": "ResourceClaim", "metadata": {"namespace": "default"}, "spec": spec}
-    return not [*admission.refusals(policy, "resourceclaims", raw, {"data": {}})]
+    return not [*admission.refusals(policy, "resourceclaims", raw, policy_parameter.encode(()))]
 
 
 def test_exempt_namespaces_stay_exempt() -> None:
@@ -24,10 +25,18 @@ def test_exempt_namespaces_stay_exempt() -> None:
         for variable in policy["spec"]["variables"]:
             if variable["name"] == "exemptNamespaces":
                 variable["expression"] = "'lab,default'"
-    names = [policy["metadata"]["name"] for policy in installed]
-    (before,) = (one for one in admission.policies() if one["metadata"]["name"] == names[0])
-    (after,) = (one for one in admission.policies(installed) if one["metadata"]["name"] == names[0])
-    assert (allowed(before), allowed(after)) == (False, True)
+    before, after = (all(map(allowed, admission.policies(one))) for one in ((), installed))
+    assert (before, after) == (False, True)
+
+
+def test_a_claim_without_requests_is_not_refused() -> None:
+    raw = {
+        "kind": "ResourceClaim",
+        "metadata": {"namespace": "default"},
+        "spec": {"devices": {"requests": None}},
+    }
+    for policy in admission.policies():
+        assert [*admission.refusals(policy, "resourceclaims", raw, policy_parameter.encode(()))] == []
 
 
 def test_only_an_unknown_strategy_is_refused() -> None:

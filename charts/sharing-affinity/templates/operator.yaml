@@ -73,7 +73,6 @@ rules:
   - configmaps
   verbs:
   - get
-  - create
   - patch
 - apiGroups:
   - resource.k8s.io
@@ -402,6 +401,25 @@ rules:
   - create
   - update
   - delete
+- apiGroups:
+  - resource.k8s.io
+  resourceNames:
+  - sharing-affinity-fence
+  resources:
+  - deviceclasses
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - sharingaffinityslices.sharingaffinity.dev
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
 - apiGroups:
   - resource.k8s.io
   resources:

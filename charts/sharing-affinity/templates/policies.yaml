@@ -3,6 +3,49 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
+  name: sharing-affinity-replaced-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: dyn(object.metadata).?creationTimestamp.orValue(null) == null && 'sharingaffinity.dev/allocation' in oldObject.metadata.?annotations.orValue({})
+    name: a-manifest-replaces-a-record
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - resourceclaims
+      scope: '*'
+  mutations:
+  - applyConfiguration:
+      expression: |-
+        Object{metadata: Object.metadata{
+
+          annotations: {
+            'sharingaffinity.dev/allocation': string(oldObject.metadata.annotations['sharingaffinity.dev/allocation'])},
+          finalizers: oldObject.metadata.?finalizers.orValue([]).filter(name,
+            name == 'resource.kubernetes.io/delete-protection')}}
+    patchType: ApplyConfiguration
+  reinvocationPolicy: Never
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
   name: sharing-affinity-restored-claims
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -83,6 +126,21 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
 metadata:
+  name: sharing-affinity-replaced-claims
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-replaced-claims
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
   name: sharing-affinity-restored-claims
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -113,6 +171,83 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: sharing-affinity-fence-allocations
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Ignore
+  matchConditions:
+  - expression: |-
+      oldObject == null
+
+        ? object.metadata.?labels[?'sharingaffinity.dev/probe'].hasValue() && request.dryRun
+        : request.userInfo.username != 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator' &&
+          object.?status.?allocation.hasValue() && !oldObject.?status.?allocation.hasValue()
+    name: is-the-allocation-of-another-user
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - resourceclaims/status
+      scope: '*'
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      resources:
+      - resourceclaims
+      scope: '*'
+  paramKind:
+    apiVersion: resource.k8s.io/v1
+    kind: DeviceClass
+  validations:
+  - expression: variables.refused.size() == 0 || variables.exempt || variables.verifies
+    messageExpression: '''only the sharing-affinity operator allocates devices of driver '' + string(variables.refused[0].driver) + ''. For details run `kubectl sharing-affinity explain pod NAME`'''
+    reason: Forbidden
+  variables:
+  - expression: {{ printf "'%s'" .Values.policies.exemptNamespaces | quote }}
+    name: exemptNamespaces
+  - expression: variables.exemptNamespaces.split(',').exists(n, n.trim() == request.namespace)
+    name: exempt
+  - expression: request.namespace.startsWith('sharing-affinity-verify-') && request.options.?fieldManager.orValue('') == 'sharing-affinity-verify'
+    name: verifies
+  - expression: |-
+      oldObject == null
+
+        ? dyn([{'driver': string(object.metadata.labels['sharingaffinity.dev/probe']), 'pool': '-'}])
+        : dyn(object.status.allocation.?devices.?results.orValue([]).filter(r, !r.?adminAccess.orValue(false)))
+    name: results
+  - expression: params.metadata.annotations
+    name: listed
+  - expression: params.metadata.?ownerReferences.orValue([]).map(owner, owner.uid)
+    name: owners
+  - expression: |-
+      variables.results.filter(r,
+
+        variables.listed[?('owners.sharingaffinity.dev/' + r.driver)].orValue('').split(',').exists(uid,
+          uid in variables.owners) &&
+        !(r.pool in variables.listed[?('open-pools.sharingaffinity.dev/' + r.driver)].orValue('').split(',')))
+    name: refused
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: sharing-affinity-fence-claims
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -124,6 +259,9 @@ metadata:
   {{- end }}
 spec:
   failurePolicy: Fail
+  matchConditions:
+  - expression: dyn(object.spec).?devices.?requests.orValue(null) != null
+    name: has-requests
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -163,65 +301,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: sharing-affinity-fence-classes
-  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
-  labels:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  failurePolicy: Ignore
-  matchConstraints:
-    matchPolicy: Equivalent
-    namespaceSelector: {}
-    objectSelector: {}
-    resourceRules:
-    - apiGroups:
-      - resource.k8s.io
-      apiVersions:
-      - v1
-      operations:
-      - CREATE
-      - UPDATE
-      resources:
-      - resourceclaims
-      - resourceclaimtemplates
-      scope: '*'
-  paramKind:
-    apiVersion: v1
-    kind: ConfigMap
-  validations:
-  - expression: variables.exempt || variables.unchanged || variables.refused.size() == 0
-    messageExpression: '''requests for DeviceClass '' + variables.refused[0] + '' must not tolerate every taint: the class matches devices '' + ''that only the sharing-affinity operator allocates. Name the taints to tolerate'''
-    reason: Forbidden
-  variables:
-  - expression: {{ printf "'%s'" .Values.policies.exemptNamespaces | quote }}
-    name: exemptNamespaces
-  - expression: variables.exemptNamespaces.split(',').exists(n, n.trim() == request.namespace)
-    name: exempt
-  - expression: oldObject != null && oldObject.spec == object.spec
-    name: unchanged
-  - expression: 'request.kind.kind == ''ResourceClaimTemplate'' ? dyn(object).spec.spec : dyn(object).spec'
-    name: spec
-  - expression: |-
-      variables.spec.?devices.?requests.orValue([]).map(r,
-
-        has(r.exactly) ? dyn([r.exactly]) : dyn(r.?firstAvailable.orValue([]))
-      ).flatten().filter(r, !r.?adminAccess.orValue(false))
-    name: requests
-  - expression: |-
-      variables.requests.filter(r, r.deviceClassName in params.?data.orValue({}) &&
-
-        r.?tolerations.orValue([]).exists(t,
-          t.?key.orValue('') == '' && t.?effect.orValue('') in ['', 'NoSchedule'])).map(r, r.deviceClassName)
-    name: refused
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   name: sharing-affinity-fence-templates
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -233,6 +312,9 @@ metadata:
   {{- end }}
 spec:
   failurePolicy: Fail
+  matchConditions:
+  - expression: dyn(object.spec).spec.?devices.?requests.orValue(null) != null
+    name: has-requests
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -268,6 +350,64 @@ spec:
         has(r.exactly) ? dyn([r.exactly]) : dyn(r.?firstAvailable.orValue([]))
       ).flatten().filter(r, !r.?adminAccess.orValue(false))
     name: requests
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: sharing-affinity-fence-tolerations
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      resources:
+      - resourceclaims
+      - resourceclaimtemplates
+      scope: '*'
+  paramKind:
+    apiVersion: resource.k8s.io/v1
+    kind: DeviceClass
+  validations:
+  - expression: variables.exempt || variables.refused.size() == 0
+    messageExpression: '''requests for DeviceClass '' + variables.refused[0] + '' must not tolerate every taint: the class matches devices '' + ''that only the sharing-affinity operator allocates. Name the taints to tolerate'''
+    reason: Forbidden
+  variables:
+  - expression: {{ printf "'%s'" .Values.policies.exemptNamespaces | quote }}
+    name: exemptNamespaces
+  - expression: variables.exemptNamespaces.split(',').exists(n, n.trim() == request.namespace)
+    name: exempt
+  - expression: '(request.kind.kind == ''ResourceClaimTemplate'' ? dyn(object).spec.spec : dyn(object).spec) .?devices.?requests.orValue(null)'
+    name: listed
+  - expression: |-
+      (variables.listed == null ? [] : variables.listed).map(r,
+
+        has(r.exactly) ? dyn([r.exactly]) : dyn(r.?firstAvailable.orValue([]))
+      ).flatten().filter(r, !r.?adminAccess.orValue(false))
+    name: requests
+  - expression: params.metadata.annotations['sharingaffinity.dev/fenced-classes'].split(',')
+    name: fencedClasses
+  - expression: |-
+      variables.requests.filter(r, r.?tolerations.orValue([]).exists(t,
+
+        t.?key.orValue('') == '' && t.?effect.orValue('') in ['', 'NoSchedule'])
+      ).map(r, r.deviceClassName).filter(name, name in variables.fencedClasses)
+    name: refused
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -401,7 +541,7 @@ spec:
         variables.after.all(k, !k.startsWith('sharingaffinity.dev/') ||
           (k in variables.before && variables.before[k] == variables.after[k])) &&
         variables.before.all(k, !k.startsWith('sharingaffinity.dev/') || k in variables.after))
-    message: annotations sharingaffinity.dev/ on claims are written by the sharing-affinity operator alone
+    message: 'annotations sharingaffinity.dev/ on claims are written by the sharing-affinity operator alone. Keep them as they are stored: use kubectl apply, or replace the claim with a manifest that has no metadata.creationTimestamp'
     reason: Forbidden
   variables:
   - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
@@ -553,6 +693,28 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: sharing-affinity-fence-allocations
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  paramRef:
+    parameterNotFoundAction: Allow
+    selector:
+      matchLabels:
+        sharingaffinity.dev/parameter: fence
+  policyName: sharing-affinity-fence-allocations
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: sharing-affinity-fence-claims
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -570,27 +732,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: sharing-affinity-fence-classes
-  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
-  labels:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  paramRef:
-    name: sharing-affinity-fenced-classes
-    namespace: {{ include "sharing-affinity.namespace" . }}
-    parameterNotFoundAction: Allow
-  policyName: sharing-affinity-fence-classes
-  validationActions:
-  - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
   name: sharing-affinity-fence-templates
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -602,6 +743,28 @@ metadata:
   {{- end }}
 spec:
   policyName: sharing-affinity-fence-templates
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-fence-tolerations
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  paramRef:
+    parameterNotFoundAction: Allow
+    selector:
+      matchLabels:
+        sharingaffinity.dev/parameter: fence
+  policyName: sharing-affinity-fence-tolerations
   validationActions:
   - Deny
 ---
@@ -706,4 +869,11 @@ spec:
   policyName: sharing-affinity-strategy
   validationActions:
   - Deny
+{{- $name := "sharing-affinity-fence-classes" }}
+{{- range $kind := list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" }}
+{{- with and $.Release.IsUpgrade (lookup "admissionregistration.k8s.io/v1" $kind "" $name) }}
+---
+{{ set (pick . "apiVersion" "kind" "spec") "metadata" (pick .metadata "name" "labels") | toYaml }}
+{{- end }}
+{{- end }}
 {{- end }}

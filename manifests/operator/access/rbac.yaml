@@ -59,6 +59,15 @@ rules:
   - apiGroups: [resource.k8s.io]
     resources: [devicetaintrules]
     verbs: [get, list, watch, create, update, delete]
+  # The parameter of the admission policies, and its lasting owner. Delete is for changes of owners, as above.
+  - apiGroups: [resource.k8s.io]
+    resources: [deviceclasses]
+    resourceNames: [sharing-affinity-fence]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [sharingaffinityslices.sharingaffinity.dev]
+    verbs: [get]
   # Templates that the fence affects are named before it is made.
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaimtemplates]
@@ -115,11 +124,11 @@ rules:
     resources: [leases]
     resourceNames: [sharing-affinity-operator]
     verbs: [get, update]
-  # The DeviceClasses with fenced devices, a parameter of the admission policies.
+  # The parameter of an earlier version's policy, as long as an upgrade has left it.
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [sharing-affinity-fenced-classes]
-    verbs: [get, create, patch]
+    verbs: [get, patch]
   # Only ever with dryRun=All: a claim whose fields show which feature gates the API server has.
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaims]

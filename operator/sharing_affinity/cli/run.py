@@ -33,6 +33,13 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _arguments.add_gates(parser)
     _arguments.add_rule_fences(parser)
     add(
+        "--self-tainting-drivers",
+        default="nic.sharingaffinity.dev,fpga.sharingaffinity.dev",
+        metavar="NAME,...",
+        help="let the API server refuse other allocators for these drivers, which taint their own devices; "
+        "a driver with a SharingAffinityDriver needs no entry" + _DEFAULT,
+    )
+    add(
         "--pod-conditions",
         type=_arguments.truth,
         default=True,
@@ -241,6 +248,7 @@ def run(args: argparse.Namespace) -> int:
             placeholders=Placeholders(args.placeholder_namespace, args.placeholder_image),
             http=args.http,
             strict_audit=args.strict_audit,
+            self_tainting_drivers=frozenset(args.self_tainting_drivers.replace(",", " ").split()),
         )
     except ValueError as error:
         raise CommandError(str(error)) from error

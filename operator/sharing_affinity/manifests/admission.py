@@ -6,6 +6,7 @@ differ from what the policies do.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from importlib import resources
 from pathlib import Path
@@ -37,15 +38,23 @@ def manifests() -> list[Json]:
 def policies(installed: Iterable[Json] = ()) -> list[Json]:
     """All ValidatingAdmissionPolicies of the product. Namespaces that the ``installed`` ones exempt stay
     exempt."""
-    found = {
-        one["metadata"]["name"]: one for one in manifests() if one["kind"] == "ValidatingAdmissionPolicy"
-    }
-    for policy in installed:
-        if shipped := found.get(policy["metadata"]["name"]):
-            setting = [one for one in policy["spec"].get("variables") or () if one["name"] == _SETTING]
-            others = [one for one in shipped["spec"]["variables"] if one["name"] != _SETTING]
-            shipped["spec"]["variables"] = setting + others
-    return list(found.values())
+    found = [one for one in manifests() if one["kind"] == "ValidatingAdmissionPolicy"]
+    exempt = ",".join(sorted(exempt_namespaces(installed)))
+    for setting in _settings(found):
+        setting["expression"] = f"'{exempt}'"
+    return found
+
+
+def exempt_namespaces(installed: Iterable[Json]) -> set[str]:
+    """The namespaces that the product's policies among these objects exempt."""
+    texts = (setting["expression"] for setting in _settings(installed))
+    return {name for text in texts for name in re.findall(r"[-a-z0-9]+", text)}
+
+
+def _settings(objects: Iterable[Json]) -> Iterator[dict[str, str]]:
+    for one in objects:
+        if one["metadata"]["name"].startswith("sharing-affinity-"):
+            yield from (entry for entry in one["spec"].get("variables") or () if entry["name"] == _SETTING)
 
 
 def refusals(policy: Json, plural: str, raw: Json, params: Json) -> Iterator[str]:
@@ -64,6 +73,9 @@ def refusals(policy: Json, plural: str, raw: Json, params: Json) -> Iterator[str
         "params": params,
         "variables": {},
     }
+    for condition in policy["spec"].get("matchConditions") or ():
+        if _ENVIRONMENT.compile(condition["expression"]).run(content).value is False:
+            return
     for variable in policy["spec"].get("variables") or ():
         outcome = _ENVIRONMENT.compile(variable["expression"]).run(content)
         if outcome.error is None:  # else only expressions that need it fail, as in the API server

@@ -285,6 +285,7 @@ class Replica:
             ask=self.controller.ask,
             blind=self.controller.blind,
             leading=lambda: self.elector.leading,
+            self_tainting=self.settings.self_tainting_drivers,
         )
         self._run(parameter.run(), "policy parameter")
         drivers = DriverConditions(

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from sharing_affinity.api import names
 from sharing_affinity.api.placeholders import Placeholders
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 from sharing_affinity.engine import Options
@@ -46,6 +47,8 @@ class Settings:
     drain: float = 5.0
     #: For tests: an audit difference ends the process.
     strict_audit: bool = False
+    #: Drivers that taint their own devices, and whose devices the API server refuses to other allocators.
+    self_tainting_drivers: frozenset[str] = frozenset(names.EXAMPLE_DRIVERS)
 
 
 _OLD_NAMES.serve(__name__)

@@ -116,7 +116,7 @@ class Trial:
     client: Client
     plan: planning.Plan
     image: str
-    namespace: str = field(default_factory=lambda: f"sharing-affinity-verify-{uuid.uuid4().hex[:6]}")
+    namespace: str = field(default_factory=lambda: f"{names.VERIFY}-{uuid.uuid4().hex[:6]}")
 
     def say(self, text: str) -> None:
         """Show progress. If nobody reads it any more, the test goes on, and cleans up."""
@@ -196,7 +196,8 @@ class Trial:
         body["metadata"]["finalizers"] = [names.DELETE_PROTECTION_FINALIZER]
         claim = await self._create(CLAIMS, body)
         claim["status"] = {"allocation": planning.conflicting(held, self.plan.configs[config])}
-        await self.client.request("PUT", CLAIMS.item(self.namespace, name, "status"), body=claim)
+        path = CLAIMS.item(self.namespace, name, "status")
+        await self.client.request("PUT", path, params={"fieldManager": names.VERIFY}, body=claim)
         await asyncio.sleep(SETTLE)
         if await self._shared(held):
             return False

@@ -89,6 +89,9 @@ LEASES: Final = Kind("Lease", "coordination.k8s.io/v1", "leases", namespaced=Tru
 POLICIES: Final = Kind(
     "ValidatingAdmissionPolicy", "admissionregistration.k8s.io/v1", "validatingadmissionpolicies"
 )
+BINDINGS: Final = Kind(
+    "ValidatingAdmissionPolicyBinding", POLICIES.group_version, "validatingadmissionpolicybindings"
+)
 CONFIG_MAPS: Final = Kind("ConfigMap", "v1", "configmaps", namespaced=True)
 EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
 NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")

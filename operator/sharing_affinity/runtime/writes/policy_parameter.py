@@ -1,33 +1,51 @@
-"""Writes the parameter of the admission policies: the DeviceClasses that match fenced devices.
+"""Writes the parameter of the admission policies: the fenced DeviceClasses and drivers.
 
-The policy sharing-affinity-fence-classes refuses claims that tolerate every taint, but only for these
-classes. They are the keys of a ConfigMap in the operator's namespace. Only the leader writes, and only if
-the stored keys differ. It reads the ConfigMap after a change and once a minute, and so repairs one that was
-edited or deleted.
+Only the leader writes, and only if the stored object differs. It reads the object after each change, also of
+the object itself, and once a minute. So it repairs one that was edited or deleted.
+
+Earlier versions had the classes in a ConfigMap. An upgrade leaves it and its policy in place, because the new
+policies refuse nothing before a new operator leads, and because a rollback needs both. So a ConfigMap that
+exists is kept up to date as well.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
-from typing import Any, Final
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from typing import Any, Final, NamedTuple
 
 import structlog
 
+from sharing_affinity.api import DeviceClass, names, policy_parameter
 from sharing_affinity.engine import Engine
+from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
+from sharing_affinity.engine.reports.fenced_drivers import Declarations
+from sharing_affinity.pools import Pool
+from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import APPLY, MERGE_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CONFIG_MAPS
+from sharing_affinity.runtime.kube.kinds import CLASSES, CONFIG_MAPS, METADATA
 
 NAME: Final = "sharing-affinity-fenced-classes"
-INTERVAL: Final = 2.0
+"""The ConfigMap of earlier versions."""
+INTERVAL: Final = 1.0
 """Seconds between two searches."""
 CHECK: Final = 60.0
-"""Seconds after which the stored ConfigMap is read again."""
+"""Seconds after which the stored objects are read again."""
+_PARAMETER: Final = CLASSES.item("", policy_parameter.NAME)
+_DEFINITION: Final = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{METADATA.resource}"
 
 log = structlog.get_logger("policy-parameter")
+
+
+class _Wanted(NamedTuple):
+    """``version`` is that of the parameter in the watch, so that an edit counts as a change."""
+
+    classes: frozenset[str]
+    drivers: list[policy_parameter.FencedDriver]
+    version: str
 
 
 class PolicyParameter:
@@ -41,51 +59,91 @@ class PolicyParameter:
         ask: Callable[[Callable[[Engine], Any]], Awaitable[Any]],
         blind: Callable[[], list[str]],
         leading: Callable[[], bool],
+        self_tainting: Collection[str] = (),
     ) -> None:
-        self._client, self._path = client, CONFIG_MAPS.item(namespace, NAME)
+        self._client, self._config_map = client, CONFIG_MAPS.item(namespace, NAME)
         self._ask, self._blind, self._leading = ask, blind, leading
+        self._self_tainting, self._classes = self_tainting, FencedClasses()
 
     async def run(self) -> None:
-        """Keep the ConfigMap up to date until cancelled."""
-        fenced = FencedClasses()
-        stored: frozenset[str] | None = None
+        """Keep the parameter up to date until cancelled."""
+        stored: _Wanted | None = None
         read_at, problem = 0.0, ""
         while True:
             await asyncio.sleep(INTERVAL)
             if self._blind():
                 continue
-            classes, pools = await self._ask(Engine.published)
+            seen = await self._ask(lambda engine: (*engine.published(), Declarations.of(engine.inventory())))
             # In a thread, since one selector may take as long as its cost limit allows. A standby searches as
             # well: the first search takes longest, and a new leader has other work.
-            wanted = await asyncio.to_thread(fenced.find, classes, pools)
+            wanted = await asyncio.to_thread(self._search, *seen)
             if not self._leading():
                 stored = None
                 continue
             if wanted == stored and time.monotonic() - read_at < CHECK:
                 continue
             try:
-                await self._store(wanted)
+                try:
+                    await self._store(wanted)
+                finally:  # also with the role of an earlier version
+                    await self._update_config_map(wanted.classes)
             except (ApiError, NoAnswerError) as error:
                 if str(error) != problem:
                     problem = str(error)
-                    log.warning("the policies' list of DeviceClasses is not up to date", problem=problem)
+                    log.warning("the parameter of the admission policies is not up to date", problem=problem)
                 await asyncio.sleep(5 * INTERVAL)
                 continue
             stored, read_at, problem = wanted, time.monotonic(), ""
 
-    async def _store(self, wanted: frozenset[str]) -> None:
-        try:
-            found = frozenset((await self._client.request("GET", self._path)).get("data") or {})
-            content_type = MERGE_PATCH
-        except ApiError as error:
-            if error.status != 404:
-                raise
-            # RBAC can limit a create to one name only if it is a patch.
-            found, content_type = frozenset(), APPLY
-        change = dict.fromkeys(sorted(wanted - found), "") | dict.fromkeys(sorted(found - wanted))
-        if not change and content_type == MERGE_PATCH:
+    def _search(
+        self, classes: tuple[DeviceClass, ...], pools: tuple[Pool, ...], declared: Declarations
+    ) -> _Wanted:
+        own = next((one for one in classes if one.meta.name == policy_parameter.NAME), None)
+        drivers = fenced_drivers.find(declared, pools, self._self_tainting)
+        return _Wanted(self._classes.find(classes, pools), drivers, own.meta.resource_version if own else "")
+
+    async def _store(self, wanted: _Wanted) -> None:
+        stored = await snapshot.get(self._client, _PARAMETER)
+        before = policy_parameter.fenced_drivers(stored) if stored else ()
+        classes, drivers = wanted.classes, fenced_drivers.in_force(wanted.drivers, before)
+        body = policy_parameter.encode(classes, drivers)
+        if stored is not None and _has(stored, body):
             return
-        body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": NAME}, "data": change}
+        # This owner keeps the class while no driver is fenced, and takes it along on uninstall.
+        definition = await self._client.request("GET", _DEFINITION)
+        owner = {key: definition[key] for key in ("apiVersion", "kind")}
+        body["metadata"]["ownerReferences"].append(
+            owner | {k: definition["metadata"][k] for k in ("name", "uid")}
+        )
+        if stored is not None:
+            body["metadata"]["annotations"] = dict.fromkeys(_ours(stored)) | body["metadata"]["annotations"]
+        # RBAC can limit a create to one name only if it is a patch.
+        content_type = APPLY if stored is None else MERGE_PATCH
         params = {"fieldManager": "sharing-affinity-operator"}
-        await self._client.request("PATCH", self._path, params=params, content_type=content_type, body=body)
-        log.info("DeviceClasses with fenced devices", added=len(wanted - found), removed=len(found - wanted))
+        await self._client.request("PATCH", _PARAMETER, params=params, content_type=content_type, body=body)
+        log.info("DeviceClasses with fenced devices", classes=len(classes), drivers=[d.name for d in drivers])
+
+    async def _update_config_map(self, classes: frozenset[str]) -> None:
+        if (stored := await snapshot.get(self._client, self._config_map)) is None:
+            return
+        found = frozenset(stored.get("data") or {})
+        if change := dict.fromkeys(sorted(classes - found), "") | dict.fromkeys(sorted(found - classes)):
+            body = {"data": change}
+            await self._client.request("PATCH", self._config_map, content_type=MERGE_PATCH, body=body)
+
+
+def _ours(stored: Mapping[str, Any]) -> dict[str, str]:
+    annotations = stored["metadata"].get("annotations") or {}
+    return {key: value for key, value in annotations.items() if f"{names.GROUP}/" in key}
+
+
+def _has(stored: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
+    """Whether the stored class is the wanted one. Its last owner is the definition."""
+    metadata, owners = stored["metadata"], stored["metadata"].get("ownerReferences") or [{}]
+    return bool(
+        _ours(stored) == wanted["metadata"]["annotations"]
+        and stored["spec"].get("selectors") == wanted["spec"]["selectors"]
+        and wanted["metadata"]["labels"].items() <= metadata.get("labels", {}).items()
+        and (owners[:-1], owners[-1].get("name"))
+        == (wanted["metadata"]["ownerReferences"], METADATA.resource)
+    )

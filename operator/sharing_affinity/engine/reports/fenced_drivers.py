@@ -1,0 +1,74 @@
+"""The drivers whose devices only the operator may allocate. An admission policy enforces this.
+
+The policy must not refuse a device that is kube-scheduler's, also while no operator runs. So each entry has
+owners, which are deleted when the driver is given back:
+
+* An adopted driver is fenced as a whole. Its owners are the DeviceTaintRule and the SharingAffinityDriver.
+* A driver that taints its own devices can publish a pool without the taint at any time, and only the operator
+  would notice. So an administrator has to name such a driver. Its owners are some of its
+  SharingAffinitySlices.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from heapq import nsmallest
+from typing import Any, Final, NamedTuple
+
+from sharing_affinity.api import AffinityDriver, MetadataSlice, TaintRule, names
+from sharing_affinity.api.policy_parameter import FencedDriver
+from sharing_affinity.engine.reports.inventory import Inventory
+from sharing_affinity.pools import Pool
+
+OWNING_SLICES: Final = 8
+"""Enough that the loss of some nodes does not end the entry."""
+OPEN_POOLS: Final = 50_000
+"""Maximum characters in the names of a driver's open pools. With more, the driver has no entry, because the
+size of annotations and the cost of a policy are limited."""
+
+
+class Declarations(NamedTuple):
+    """The objects that say which drivers are fenced. They are immutable, so another thread may read them."""
+
+    rules: tuple[TaintRule, ...]
+    drivers: tuple[AffinityDriver, ...]
+    metadata: tuple[MetadataSlice, ...]
+
+    @staticmethod
+    def of(inventory: Inventory) -> Declarations:
+        views: dict[str, Any] = dict(inventory.setting)
+        rules = (rule for rule in views["DeviceTaintRule"] if rule.stable or inventory.options.rule_fences)
+        return Declarations(tuple(rules), views[names.DRIVER_KIND], views[names.SLICE_KIND])
+
+
+def find(declared: Declarations, pools: Collection[Pool], named: Collection[str]) -> list[FencedDriver]:
+    """Find the possible entries, by name. ``named`` are the self-tainting drivers."""
+    objects = {driver.meta.name: (driver,) for driver in declared.drivers}
+    found = {name: FencedDriver(name, owners) for name, owners in objects.items()}
+    found |= {driver.name: driver for driver in _self_tainting(declared, pools, named)}
+    for rule in declared.rules:
+        if rule.meta.name == names.fence_rule(rule.driver) and rule.fences(rule.driver, "", ""):
+            found[rule.driver] = FencedDriver(rule.driver, (rule, *objects.get(rule.driver, ())))
+    return [found[name] for name in sorted(found)]
+
+
+def in_force(found: Iterable[FencedDriver], before: Collection[str]) -> list[FencedDriver]:
+    """A SharingAffinityDriver alone fences nothing yet. But an entry that existed ``before`` outlasts the
+    loss of its rule."""
+    return [one for one in found if one.name in before or not isinstance(one.owners[0], AffinityDriver)]
+
+
+def _self_tainting(
+    declared: Declarations, pools: Collection[Pool], named: Collection[str]
+) -> Iterator[FencedDriver]:
+    for driver in named:
+        slices = (one for one in declared.metadata if one.driver == driver)
+        owners = nsmallest(OWNING_SLICES, slices, key=lambda one: (one.meta.created, one.meta.name))
+        open_pools = sorted(pool.name for pool in pools if pool.driver == driver and _is_open(pool))
+        if owners and sum(map(len, open_pools)) <= OPEN_POOLS:
+            yield FencedDriver(driver, tuple(owners), tuple(open_pools))
+
+
+def _is_open(pool: Pool) -> bool:
+    """An affinity pool without devices stays fenced: they return after a restart of the kubelet."""
+    return not pool.affinity or not all(device.fenced for device in pool.listed)

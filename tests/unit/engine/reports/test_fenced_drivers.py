@@ -1,0 +1,51 @@
+"""The drivers for which the API server refuses other allocators."""
+
+from harness import objects as o
+from harness.worlds import World
+
+from sharing_affinity.api import policy_parameter
+from sharing_affinity.engine.reports import fenced_drivers
+
+
+def entries(world, named=(), before=()):
+    declared = fenced_drivers.Declarations.of(world.engine.inventory())
+    found = fenced_drivers.find(declared, world.engine.published()[1], named)
+    return fenced_drivers.in_force(found, before)
+
+
+def test_an_adoption_counts_from_its_rule_on_and_outlasts_it():
+    w = World(o.affinity_driver())
+    assert entries(w) == []
+    assert [len(one.owners) for one in entries(w, before=[o.DRIVER])] == [1]
+    w.show(o.fence_rule())
+    assert [(one.name, len(one.owners)) for one in entries(w)] == [(o.DRIVER, 2)]
+
+
+def test_a_beta_rule_does_not_count_without_the_flag():
+    assert (
+        entries(World(o.affinity_driver(), o.fence_rule() | {"apiVersion": "resource.k8s.io/v1beta2"})) == []
+    )
+
+
+def test_a_named_driver_has_few_owners_and_ends_with_the_last():
+    w = World(*(one for number in range(20) for one in o.equipped(f"node-{number}", "nic")))
+    assert entries(w) == []
+    stored = policy_parameter.encode((), entries(w, [o.DRIVER, "absent.example.com"]))
+    owners = stored["metadata"]["ownerReferences"]
+    assert len(owners) == fenced_drivers.OWNING_SLICES
+    del owners[1:]
+    assert policy_parameter.fenced_drivers(stored) == {o.DRIVER}
+    owners.clear()
+    assert policy_parameter.fenced_drivers(stored) == set()
+
+
+def test_a_pool_stays_fenced_while_its_devices_are_away():
+    (entry,) = entries(World(o.metadata_slice()), [o.DRIVER])
+    assert entry.open_pools == ()
+
+
+def test_a_driver_with_too_many_open_pools_has_no_entry(monkeypatch):
+    w = World(*o.equipped("node-b", "nic"), o.device_slice(devices=[o.device(fence=False)]))
+    assert [one.open_pools for one in entries(w, [o.DRIVER])] == [("node-a",)]
+    monkeypatch.setattr(fenced_drivers, "OPEN_POOLS", 5)
+    assert entries(w, [o.DRIVER]) == []
