@@ -9,10 +9,13 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 import pytest
+from harness.admission import changing_pods
 from harness.operator import ACCOUNT, MERGE, install, running
+from harness.placeholders import GROUPS, node_group, pods_of
 from harness.scaling.fleet import Fleet, allow_placeholders
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, ZONE, Machine, Machines
 
+from e2e.cluster import wait_for
 from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
 
 QUICK = Machine(boot=0.2, driver=0.3)
@@ -198,6 +201,20 @@ def test_a_deleted_group_leaves_no_placeholder(fleet):
     fleet.delete_group()
     fleet.until("no placeholder", lambda: not fleet.placeholders())
     fleet.stays("only the apps", lambda: not fleet.placeholders() and len(fleet.running()) == 2, 2)
+
+
+def test_a_scheduling_gate_on_pause_pods_is_reported_before_the_first_node(fleet):
+    gates = [{"name": "kueue.x-k8s.io/admission"}]
+    with changing_pods(fleet.cluster, NAMESPACE, "schedulingGates", gates):
+        ask, _ = reversed(pods_of(fleet.cluster.request("POST", f"{GROUPS}?dryRun=All", node_group())))
+        probe = f"{PLACEHOLDERS}?dryRun=All"
+        wait_for("the gate", lambda: fleet.cluster.request("POST", probe, ask)["spec"]["schedulingGates"])
+        fleet.declare()
+        fleet.run("a")
+        fleet.until("the refusal", lambda: fleet.condition("Ready") == ("False", "PlaceholderRefused"))
+        assert "managedJobsNamespaceSelector" in str(fleet.status())
+        assert fleet.placeholders() == []
+    asks(fleet, 1)
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import yaml
 from harness import quotas
+from harness.admission import changing_pods
 
 from e2e.cluster import Cluster, wait_for
 from e2e.product import MANIFESTS
@@ -94,6 +95,35 @@ def test_a_quota_that_demands_cpu_limits(control_plane: Cluster, namespace: str)
     operator, webhook = wrong(control_plane, "pods", "-n", namespace)
     assert "must specify limits.cpu for: operator" in operator
     assert "must specify limits.cpu for: webhook" in webhook
+
+
+GKE = "gke.io/optimize-utilization-scheduler"
+
+
+def test_admission_that_changes_the_scheduler(control_plane: Cluster, namespace: str, tmp_path: Path) -> None:
+    def found(*flags: str) -> list[str]:
+        return wrong(control_plane, "pods", "-n", namespace, *flags)
+
+    rendered = control_plane.kubectl("kustomize", str(MANIFESTS / "overlays/default"))
+    rendered = rendered.replace("sharing-affinity-system", namespace)
+    files = {name: tmp_path / f"{name}.yaml" for name in ("gke", "other")}
+    for name, served in (("gke", GKE), ("other", "other")):
+        files[name].write_text(
+            rendered.replace("- run\n", f"- run\n        - --scheduler-names=a,{served}\n")
+        )
+    with changing_pods(control_plane, namespace, "schedulerName", GKE):
+        operator, _ = wait_for("the change", lambda: found("--scheduler-names=default-scheduler"))
+        assert f"changes their scheduler to {GKE}" in operator
+        assert "--scheduler-names" not in operator
+        assert len(found(f"--manifests={files['other']}")) == 2
+        assert found(f"--manifests={files['gke']}") == []
+
+
+def test_admission_that_adds_a_scheduling_gate(control_plane: Cluster, namespace: str) -> None:
+    with changing_pods(control_plane, namespace, "schedulingGates", [{"name": "kueue.x-k8s.io/admission"}]):
+        operator, _ = wait_for("the gate", lambda: wrong(control_plane, "pods", "-n", namespace))
+    assert "adds the scheduling gate kueue.x-k8s.io/admission" in operator
+    assert "managedJobsNamespaceSelector" in operator
 
 
 def test_tainted_nodes_and_an_unusual_api_server_port(own_control_plane: Cluster, tmp_path: Path) -> None:

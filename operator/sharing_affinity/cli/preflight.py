@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from sharing_affinity.checks.verdicts import Finding
+    from sharing_affinity.engine import Options
     from sharing_affinity.runtime.kube.client import Client
 
     Check = Callable[[Client], Awaitable[list[Finding]]]
@@ -64,7 +65,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser.add_argument(
         "--scheduler-names",
         metavar="NAME,...",
-        help="with -f, the schedulers whose pods the operator serves (default: the setting of the operator)",
+        help="the schedulers whose pods the operator serves (default: the setting in --manifests, or of the "
+        "operator)",
     )
     _arguments.add_output(parser)
     _arguments.add_cluster(parser)
@@ -91,23 +93,31 @@ def _install(args: argparse.Namespace) -> Check:
     from sharing_affinity.checks.preflight import cluster, workloads
 
     install = workloads.read(args.manifests, args.namespace)
-    return lambda client: cluster.check(client, install)
+
+    async def check(client: Client) -> list[Finding]:
+        served = workloads.schedulers(install) if args.scheduler_names is None else None
+        return await cluster.check(client, install, served or (await _options(client, args)).scheduler_names)
+
+    return check
 
 
 def _adoption(args: argparse.Namespace) -> Check:
-    from dataclasses import replace
-
     from sharing_affinity.checks.preflight import adoption
-    from sharing_affinity.inspection import leadership
 
     proposal = adoption.read(args.filename, args.recursive)
 
     async def check(client: Client) -> list[Finding]:
-        options = await leadership.options(client)
-        if args.scheduler_names is not None:
-            options = replace(
-                options, scheduler_names=frozenset(filter(None, args.scheduler_names.split(",")))
-            )
-        return await adoption.check(client, proposal, options)
+        return await adoption.check(client, proposal, await _options(client, args))
 
     return check
+
+
+async def _options(client: Client, args: argparse.Namespace) -> Options:
+    from dataclasses import replace
+
+    from sharing_affinity.inspection import leadership
+
+    options = await leadership.options(client)
+    if args.scheduler_names is None:
+        return options
+    return replace(options, scheduler_names=frozenset(filter(None, args.scheduler_names.split(","))))

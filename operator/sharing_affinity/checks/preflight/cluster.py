@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 from typing import TYPE_CHECKING, Final
 
+from sharing_affinity.api import policy_parameter
+from sharing_affinity.api.names import SERVED_SCHEDULERS
 from sharing_affinity.checks.doctor.cluster import runtimes, version
 from sharing_affinity.checks.preflight import pods
 from sharing_affinity.checks.verdicts import OK, WRONG, Finding, seen
@@ -32,15 +34,17 @@ _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 """Annotation of claims that come from a template."""
 
 
-async def check(client: Client, workloads: Sequence[Workload] = ()) -> list[Finding]:
-    """All findings, good and bad."""
+async def check(
+    client: Client, workloads: Sequence[Workload] = (), schedulers: Collection[str] = SERVED_SCHEDULERS
+) -> list[Finding]:
+    """All findings, good and bad. ``schedulers``: those whose pods the operator will serve."""
     findings = [await version(client)]
     if findings[0].verdict == WRONG:
         return findings
     for name, found in (
         ("feature gates", _gates(client)),
         ("permissions", _permissions(client)),
-        ("pods", pods.admission(client, workloads)),
+        ("pods", pods.admission(client, workloads, schedulers)),
         ("quota", pods.quotas(client, workloads)),
         ("nodes", pods.nodes(client, workloads)),
         ("network", pods.network(client, workloads)),
@@ -82,7 +86,7 @@ async def _claims(client: Client) -> AsyncIterator[Finding]:
     engine = Engine(Options())
     for raw in await snapshot.read(client, (CLASSES, SLICES, TAINT_RULES)):
         engine.observe(Applied(raw), time.time())
-    params = {"data": dict.fromkeys(FencedClasses().find(*engine.published()), "")}
+    params = policy_parameter.encode(FencedClasses().find(*engine.published()))
     policies, accepted = admission.policies(await snapshot.read(client, (POLICIES,))), True
     for kind in (CLAIMS, TEMPLATES):
         for raw in await snapshot.read(client, (kind,)):

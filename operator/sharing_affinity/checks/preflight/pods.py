@@ -7,10 +7,10 @@ creates them. So one pod of each workload is created here as a dry run.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from typing import Any, Final
 
-from sharing_affinity.api import parse_node, quantity
+from sharing_affinity.api import Pod, parse_node, parse_pod, quantity
 from sharing_affinity.checks.preflight.workloads import Workload
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.nodes import static_reason
@@ -18,6 +18,7 @@ from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import NODES
+from sharing_affinity.runtime.scaling.placeholder_writes import GATES_REMEDY
 
 _API_SERVERS: Final = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 #: The status does not tell refusals apart, only the message does.
@@ -26,18 +27,25 @@ _CLASS_NEEDS_QUOTA: Final = "insufficient quota to match these scopes"
 _AGAIN: Final = "then check your settings with --manifests"
 
 
-async def admission(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
-    """Check that the API server admits a pod of each workload."""
+async def admission(
+    client: Client, workloads: Sequence[Workload], schedulers: Collection[str]
+) -> AsyncIterator[Finding]:
+    """Check that the API server admits a pod of each workload, and what admission makes of it."""
     for workload in workloads:
         # A dry run needs a namespace that exists. The rules of the whole cluster hold in any namespace.
         exists = await snapshot.get(client, f"/api/v1/namespaces/{workload.namespace}")
         namespace = workload.namespace if exists else "default"
-        refusal = await _refusal(client, workload, namespace)
+        admitted, refusal = await _admit(client, workload, namespace)
         found = f"namespace {namespace} {'refuses' if refusal else 'admits'} pods of {workload.name}"
         if not exists:
             found = f"namespace {workload.namespace} does not exist yet; {found}"
-        if not refusal:
-            yield Finding("pods", OK, found)
+        if admitted is not None:
+            # Rules for the namespace default need not hold for the one that is missing.
+            verdict = WRONG if exists else UNKNOWN
+            for finding in [*_changes(workload, admitted, schedulers, found, verdict)] or [
+                Finding("pods", OK, found)
+            ]:
+                yield finding
         elif _CLASS_NEEDS_QUOTA in refusal:
             yield Finding("pods", WRONG, f"{found}: {refusal}", "add a ResourceQuota for the priority class")
         elif exists:
@@ -46,34 +54,48 @@ async def admission(client: Client, workloads: Sequence[Workload]) -> AsyncItera
             yield Finding("pods", UNKNOWN, f"{found}: {refusal}", "create the namespace, and check again")
 
 
-async def _refusal(client: Client, workload: Workload, namespace: str) -> str:
-    """Return why the pod is refused, leaving out what the install itself provides."""
+def _changes(
+    workload: Workload, admitted: Pod, schedulers: Collection[str], found: str, on_gates: str
+) -> Iterator[Finding]:
+    if gates := [gate for gate in admitted.gates if gate not in workload.pod.gates]:
+        problem = f"{found}, but adds the scheduling gate {gates[0]}, so they would not start"
+        yield Finding("pods", on_gates, problem, GATES_REMEDY)
+    if admitted.scheduler != workload.pod.scheduler and admitted.scheduler not in schedulers:
+        problem = (
+            f"{found}, but changes their scheduler to {admitted.scheduler}. The operator allocates no device "
+            "for pods that get this name"
+        )
+        yield Finding("pods", WRONG, problem, "see docs/limitations.md#other-schedulers")
+
+
+async def _admit(client: Client, workload: Workload, namespace: str) -> tuple[Pod | None, str]:
+    """Return the admitted pod, or why it is refused, leaving out what the install itself provides."""
     spec = dict(workload.raw["spec"])
     account = spec.get("serviceAccountName")
     if account and not await snapshot.get(
         client, f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}"
     ):
         del spec["serviceAccountName"]
-    refusal = await _dry_run(client, namespace, {**workload.raw, "spec": spec})
+    admitted, refusal = await _dry_run(client, namespace, {**workload.raw, "spec": spec})
     if _CLASS_NEEDS_QUOTA in refusal and workload.brings_quota:
         return await _dry_run(client, namespace, {**workload.raw, "spec": {**spec, "priorityClassName": ""}})
-    return refusal
+    return admitted, refusal
 
 
-async def _dry_run(client: Client, namespace: str, pod: dict[str, Any]) -> str:
+async def _dry_run(client: Client, namespace: str, pod: dict[str, Any]) -> tuple[Pod | None, str]:
     try:
-        await client.request(
+        answer = await client.request(
             "POST", f"/api/v1/namespaces/{namespace}/pods", params={"dryRun": "All"}, body=pod
         )
     except ApiError as error:
         if error.status in (401, 429) or _NO_PERMISSION in error.message:
             raise
-        return " ".join(error.message.split())
+        return None, " ".join(error.message.split())
     except NoAnswerError as error:  # these two refusals have status 500
         if _CLASS_NEEDS_QUOTA not in str(error) and "failed calling webhook" not in str(error):
             raise
-        return str(error).split(": 500 ", 1)[-1]
-    return ""
+        return None, str(error).split(": 500 ", 1)[-1]
+    return parse_pod(answer), ""
 
 
 async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -64,6 +65,14 @@ def read(files: Sequence[str], namespace: str) -> list[Workload]:
     if not workloads:
         raise CommandError("--manifests has no Deployment or DaemonSet; pass the output of helm template")
     return workloads
+
+
+def schedulers(workloads: Sequence[Workload]) -> frozenset[str] | None:
+    """The value of ``--scheduler-names`` in the install, if it has the flag."""
+    containers = (one for workload in workloads for one in workload.raw["spec"].get("containers") or ())
+    arguments = " ".join(str(word) for container in containers for word in container.get("args") or ())
+    values = re.findall(r"--scheduler-names[= ](\S*)", arguments)
+    return frozenset(values[-1].split(",")) if values else None
 
 
 def _has_pods(document: documents.Document) -> bool:

@@ -22,6 +22,8 @@ from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, PODS
 
 REMEDY: Final = "set the Helm value autoscaling.enabled=true, or apply manifests/components/autoscaling"
+GATES_REMEDY: Final = "exempt the namespace from the webhook (Kueue: managedJobsNamespaceSelector)"
+_PROBED_NODE: Final = "probe.sharingaffinity.invalid"
 _PER_ROUND: Final = 50
 """Maximum number of pods of one kind to create in a round. So many keep pods do not delay an ask pod."""
 _AT_ONCE: Final = 8
@@ -47,14 +49,22 @@ class PlaceholderWrites:
         for verb in ("create", "delete", "get", "list"):
             if not await is_allowed(self._client, verb=verb, resource="pods", namespace=namespace):
                 return GroupReason.NOT_PERMITTED, f"cannot {verb} pods in namespace {namespace}; {REMEDY}"
-        probe = self.placeholders.ask_pod(group, 0, Wish(None, {}))
-        probe["metadata"]["name"] += "-probe"
-        try:
-            await self._client.request("POST", self._pods.path, params={"dryRun": "All"}, body=probe)
-        except ApiError as error:
-            if not is_refusal(error):
-                raise
-            return GroupReason.REFUSED, error.message
+        ask = self.placeholders.ask_pod(group, 0, Wish(None, {}))
+        ask["metadata"]["name"] += "-probe"
+        for probe in (ask, self.placeholders.keep_pod(group, _PROBED_NODE)):
+            try:
+                answer = await self._client.request(
+                    "POST", self._pods.path, params={"dryRun": "All"}, body=probe
+                )
+            except ApiError as error:
+                if not is_refusal(error):
+                    raise
+                return GroupReason.REFUSED, error.message
+            if gates := answer["spec"].get("schedulingGates"):
+                problem = (
+                    f"admission adds the scheduling gate {gates[0]['name']} to pods in namespace {namespace}"
+                )
+                return GroupReason.REFUSED, f"{problem}; {GATES_REMEDY}"
         return None
 
     async def carry_out(self, fleet: Fleet, orders: Orders) -> int:
