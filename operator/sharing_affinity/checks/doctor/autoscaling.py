@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from sharing_affinity.api import names, placeholders
-from sharing_affinity.checks.doctor import autoscalers, installation, node_groups, scaling
+from sharing_affinity.checks.doctor import autoscalers, node_groups, scaling
 from sharing_affinity.checks.doctor.autoscalers import Json, labels
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.engine import Applied, Engine, Options
@@ -100,7 +100,7 @@ async def _component(read: _Reader, *, needed: bool) -> list[Finding]:
     installed = any(_NAMESPACE_LABELS.items() <= labels(raw).items() for raw in namespaces or ())
     if not needed and not installed:
         return []
-    bindings = await read.all(installation.BINDINGS)
+    bindings = await read.all(kinds.BINDINGS)
     policies = await read.all(kinds.POLICIES)
     parts = {
         f"namespace {placeholders.NAMESPACE}": namespaces is None or installed,

@@ -33,7 +33,7 @@ async def check(
 ) -> list[Finding]:
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
-    from sharing_affinity.checks.doctor import autoscaling, drivers, installation
+    from sharing_affinity.checks.doctor import autoscaling, drivers, installation, policies
     from sharing_affinity.engine import Options
     from sharing_affinity.inspection import leadership
 
@@ -41,11 +41,11 @@ async def check(
     findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
     leader = await leadership.find(client, lease)
     findings += installation.operator(leader)
-    findings += await seen("policies", installation.policies(client))
+    options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
+    findings += await seen("policies", policies.check(client, options))
     findings += await seen("webhook", installation.webhook(client))
     if driver and account:
         findings.append(await _rights(client, driver, account))
-    options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("drivers", drivers.drivers(client, driver, options))
     findings += await autoscaling.check(client, driver, options)
     return findings + await seen("runtime", runtimes(client))

@@ -1,4 +1,4 @@
-"""The checks of ``sharing-affinity doctor`` for the product itself: leader, version, policies, webhook."""
+"""The checks of ``sharing-affinity doctor`` for the product itself: leader, version, webhook."""
 
 from __future__ import annotations
 
@@ -7,27 +7,15 @@ from typing import Final
 
 from sharing_affinity import __version__
 from sharing_affinity.api import names
-from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import VIEW_ROLE
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.inspection import leadership
-from sharing_affinity.manifests import admission
 from sharing_affinity.runtime import eviction_right
-from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES, Kind
+from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES
 from sharing_affinity.runtime.leader.leader_report import Leader
 
-BINDINGS: Final = Kind(
-    "ValidatingAdmissionPolicyBinding", POLICIES.group_version, "validatingadmissionpolicybindings"
-)
-_ADMISSION: Final = (
-    POLICIES,
-    BINDINGS,
-    Kind("MutatingAdmissionPolicy", POLICIES.group_version, "mutatingadmissionpolicies"),
-    Kind("MutatingAdmissionPolicyBinding", POLICIES.group_version, "mutatingadmissionpolicybindings"),
-)
 _WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfigurations/sharing-affinity"
 
 
@@ -55,22 +43,6 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
     elif leader.leads:
         found = f"the operator has version {leader.version or '(not reported)'}, this command {__version__}"
         yield Finding("version", UNKNOWN, found, "use the command line of the operator's version")
-
-
-async def policies(client: Client) -> AsyncIterator[Finding]:
-    """Check that every admission policy exists, and is bound with its action."""
-    stored = {(raw["kind"], raw["metadata"]["name"]): raw for raw in await snapshot.read(client, _ADMISSION)}
-    off = set()
-    for shipped in admission.manifests():
-        name, actions = shipped["metadata"]["name"], set(shipped["spec"].get("validationActions", ()))
-        raw = stored.get((shipped["kind"], name))
-        if raw is None or not actions <= set(raw["spec"].get("validationActions", ())):
-            off.add(name)
-    if off:
-        remedy = "apply the operator's manifests again (Helm: policies.enabled)"
-        yield Finding("policies", WRONG, f"missing or not enforced: {some(sorted(off))}", remedy)
-    else:
-        yield Finding("policies", OK, "all admission policies exist and are bound")
 
 
 async def webhook(client: Client) -> AsyncIterator[Finding]:
