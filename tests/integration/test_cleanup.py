@@ -78,7 +78,7 @@ def test_leftovers_of_a_killed_operator_are_removed(own_control_plane: Cluster) 
     assert code == 1
     assert {kind for kind, _ in found} == {
         "ResourceClaim", "Pod", "SharingAffinitySlice", "SharingAffinityPool", "DeviceTaintRule",
-        "ConfigMap", "Lease",
+        "Lease",
     }  # fmt: skip
     assert "which no pod uses" in found["ResourceClaim", "unused"]["action"]
     assert "stay with the pods" in found["ResourceClaim", "used"]["action"]

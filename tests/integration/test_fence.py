@@ -10,6 +10,7 @@ import re
 import textwrap
 
 import pytest
+from harness.admission import PARAMETER, may_allocate
 from harness.adopted import DRIVERS, RULES, conditions, contend, is_ready, rule
 from harness.operator import MERGE, RECORD, ROOT, SUBNET, Site, command, eventually, install, running
 from harness.shell import shell
@@ -150,7 +151,12 @@ def test_cleanup_passes_the_policy_and_leaves_no_ready_condition(own_control_pla
         site.declare(SUBNET)
         eventually("the driver to be ready", lambda: is_ready(site))
     done = command(site.cluster.kubeconfig, "cleanup", "--yes")
-    assert (done.returncode, rule(site), conditions(site)) == (0, None, {}), done.stdout
+    assert (done.returncode, bool(rule(site)), conditions(site)) == (1, True, {}), done.stdout
+    site.cluster.kubectl("delete", "sharingaffinitydriver", site.driver, "--cascade=orphan")
+    done = command(site.cluster.kubeconfig, "cleanup", "--yes")
+    assert (done.returncode, rule(site)) == (0, None), done.stdout
+    with pytest.raises(ApiError, match="not found"):
+        site.cluster.request("GET", PARAMETER)
 
 
 def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
@@ -183,7 +189,9 @@ def test_keys_that_met_while_no_operator_ran_are_reported(own_control_plane):
     site, kubeconfig = Site(own_control_plane, "default"), install(own_control_plane)
     with running(kubeconfig, *FLAGS):
         contend(site)
+        eventually("the second fence", lambda: not may_allocate(site))
     patch(site, {"metadata": {"annotations": {"sharingaffinity.dev/unprotected": "true"}}})
+    site.cluster.request("DELETE", PARAMETER)
     site.cluster.request("DELETE", path(site))
     site.until_bound("waiter")
     with running(kubeconfig, *FLAGS) as operator:

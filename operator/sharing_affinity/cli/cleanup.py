@@ -22,8 +22,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "cleanup",
         help="remove what an uninstalled operator left behind",
         description="List what an uninstalled operator left behind: records on claims, unused allocations, "
-        "conditions, pause pods, pool views, DeviceTaintRules, a ConfigMap, the Lease. With --yes, remove "
-        "it. Allocations in use stay. Cordons of devices are listed, and stay.",
+        "conditions, pause pods, pool views, DeviceTaintRules, the parameter of the policies, the Lease. "
+        "With --yes, remove it. Allocations in use stay. Cordons of devices, and the rule of a driver that "
+        "still has a SharingAffinityDriver, are listed, and stay.",
         epilog="Exit code: 0 if nothing is left, 1 if something is, or if an operator still runs.",
     )
     add = parser.add_argument
@@ -58,7 +59,7 @@ async def _run(client: Client, args: argparse.Namespace) -> int:
     fenced = await leftovers.fenced_devices(client)
     cordoned = await leftovers.cordoned_devices(client)
     remover = leftovers.Remover(client)
-    problems = [await remover.remove(one) if args.yes else "" for one in found]
+    problems = [await remover.remove(one) if args.yes else one.obstacle for one in found]
     _show(args, found, problems, fenced, cordoned)
     return FINDINGS if any(problems) or (found and not args.yes) else GOOD
 
@@ -89,12 +90,8 @@ def _show(
         sys.stdout.write(formats.as_text(content, args.output))
         return
     rows = [
-        (
-            str(entry["kind"]),
-            "/".join(filter(None, (one.namespace, one.name))),
-            f"failed: {entry['problem']}" if entry["problem"] else f"{'done: ' * args.yes}{one.action.value}",
-        )
-        for one, entry in zip(found, listed, strict=True)
+        (one.kind, "/".join(filter(None, (one.namespace, one.name))), _outcome(one, problem, args.yes))
+        for one, problem in zip(found, problems, strict=True)
     ]
     if rows:
         formats.table("", ("KIND", "NAME", "ACTION"), rows)
@@ -108,10 +105,17 @@ def _show(
             f"{count} devices of driver {driver} are still tainted; "
             "the driver has to publish them without the taint"
         )
-    if any("ValidatingAdmissionPolicy" in problem for problem in problems):
+    # Without the policies, an adopted driver would lose its second fence.
+    if any("ValidatingAdmissionPolicy" in p for p in problems) and not any(one.obstacle for one in found):
         print(
             "an admission policy protects the records; "
             "run kubectl delete -k manifests/policies, then this again"
         )
     if rows and not args.yes:
         print("nothing was changed; add --yes to do this")
+
+
+def _outcome(leftover: Leftover, problem: str, tried: bool) -> str:
+    if leftover.obstacle:
+        return f"{leftover.action.value}; {leftover.obstacle}"
+    return f"failed: {problem}" if problem else f"{'done: ' * tried}{leftover.action.value}"

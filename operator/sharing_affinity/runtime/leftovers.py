@@ -3,7 +3,7 @@
 Nothing here blocks a deletion: the finalizer on allocated claims belongs to Kubernetes. But allocations
 without a pod would hold their devices, outdated conditions would stay on pods, taint rules would keep devices
 from all pods, and placeholders would keep their nodes for ever. `find` lists these objects, and `Remover`
-removes them. Objects of drivers stay.
+removes them. Objects of drivers stay, and so does everything that fences an adopted driver.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from typing import Any
 
 from sharing_affinity.api import marks, names, placeholders, reasons
 from sharing_affinity.api.cordons import DeviceName, cordoned_device
+from sharing_affinity.api.policy_parameter import NAME as PARAMETER
 from sharing_affinity.api.record import decode, matches
 from sharing_affinity.api.taints import parse_taint_rule
 from sharing_affinity.engine import Release
@@ -30,6 +31,7 @@ from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import (
     CLAIMS,
+    CLASSES,
     CONFIG_MAPS,
     DRIVERS,
     LEASES,
@@ -39,6 +41,7 @@ from sharing_affinity.runtime.kube.kinds import (
     POOL_VIEWS,
     SLICES,
     TAINT_RULES,
+    Kind,
 )
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.leader import lease
@@ -61,6 +64,7 @@ class Action(StrEnum):
     UNMARK = "remove the mark that was set to wake the pod"
     DELETE = "delete"
     OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
+    KEEP = "keep: it fences an adopted driver"
     DISMISS = "delete the placeholder: the autoscaler no longer keeps or adds a node for it"
 
 
@@ -73,6 +77,8 @@ class Leftover:
     name: str
     action: Action
     raw: Mapping[str, Any] = dataclasses.field(repr=False)
+    obstacle: str = ""
+    """What has to happen before the object can be removed."""
 
 
 class OperatorRunsError(Exception):
@@ -139,15 +145,29 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     found += [_leftover(pod, Action.DISMISS) for pod in objects["Pod"] if _is_placeholder(pod)]
     found += [_leftover(g, Action.CONDITIONS) for g in await _node_groups(client) if g.get("status")]
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
-    found += [_leftover(rule, Action.OPEN) for rule in objects["DeviceTaintRule"] if _fences(rule)]
-    for kind, name in ((CONFIG_MAPS, policy_parameter.NAME), (LEASES, LEASE)):
-        try:
-            raw = await client.request("GET", kind.item(namespace, name))
-            found.append(_leftover({**raw, "kind": kind.kind}, Action.DELETE))
-        except ApiError as error:
-            if error.status != 404:
-                raise
-    return found
+    adopted = sorted(driver["metadata"]["name"] for driver in objects[DRIVERS.kind])
+    found += [_rule_leftover(rule, adopted) for rule in objects["DeviceTaintRule"] if _fences(rule)]
+    # The policies need their parameter as long as any device is fenced.
+    if not adopted and not await fenced_devices(client):
+        found += await _named(client, CLASSES, "", PARAMETER)
+        found += await _named(client, CONFIG_MAPS, namespace, policy_parameter.NAME)
+    return found + await _named(client, LEASES, namespace, LEASE)
+
+
+def _rule_leftover(rule: Mapping[str, Any], adopted: Iterable[str]) -> Leftover:
+    selector = rule["spec"].get("deviceSelector")
+    covered = (
+        driver for driver in adopted if selector is not None and selector.get("driver", driver) == driver
+    )
+    if (driver := next(covered, None)) is None:
+        return _leftover(rule, Action.OPEN)
+    obstacle = f"first delete {names.DRIVER_KIND} {driver}, by steps 1 and 2 of docs/uninstall.md"
+    return dataclasses.replace(_leftover(rule, Action.KEEP), obstacle=obstacle)
+
+
+async def _named(client: Client, kind: Kind, namespace: str, name: str) -> list[Leftover]:
+    raw = await snapshot.get(client, kind.item(namespace, name))
+    return [] if raw is None else [_leftover({**raw, "kind": kind.kind}, Action.DELETE)]
 
 
 async def _node_groups(client: Client) -> list[dict[str, Any]]:
@@ -194,6 +214,15 @@ class Remover:
     async def remove(self, leftover: Leftover) -> str:
         """Remove a leftover. Returns why it could not be removed, or an empty text. An object that has
         changed is left alone. Raises `NoAnswerError`."""
+        problem = await self._attempt(leftover)
+        if problem and leftover.action in (Action.FREE, Action.DISOWN):
+            # kube-controller-manager frees a claim as soon as its pod and its guard are gone. Then at most
+            # the record is left. A claim that is still allocated refuses this.
+            bare = {**leftover.raw, "status": {}}
+            return await self._attempt(_leftover(bare, Action.REFUTE)) and problem
+        return problem
+
+    async def _attempt(self, leftover: Leftover) -> str:
         try:
             return await self._remove(leftover)
         except ApiError as error:
@@ -205,6 +234,8 @@ class Remover:
             raw = await self._writer.unguard(leftover.raw)
             leftover, meta = dataclasses.replace(leftover, raw=raw), raw["metadata"]
         match leftover.action:
+            case Action.KEEP:
+                return leftover.obstacle
             case Action.UNMARK:
                 path, patch = (
                     PODS.item(meta["namespace"], meta["name"], "status"),
@@ -230,7 +261,7 @@ class Remover:
                 await self._take_conditions_off(leftover)
                 return ""
             case Action.DELETE | Action.OPEN | Action.DISMISS:
-                kinds = {kind.kind: kind for kind in (POOL_VIEWS, TAINT_RULES, CONFIG_MAPS, LEASES, PODS)}
+                kinds = {k.kind: k for k in (POOL_VIEWS, TAINT_RULES, CLASSES, CONFIG_MAPS, LEASES, PODS)}
                 kind = dataclasses.replace(kinds[leftover.kind], group_version=leftover.raw["apiVersion"])
                 path = kind.item(leftover.namespace, leftover.name)
                 await self._pacer.wait()
