@@ -9,10 +9,10 @@ allocated claims are written and a fresh operator is started: time until it is r
 list with decoding of the same claims, its memory, and what it costs when nothing happens.
 
 With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
-of another checkout takes its turns too, with this checkout's libraries and manifests.
+of another checkout takes its turns too, with its own rights and policies, and this checkout's libraries.
 
-Targets: at least the stock rate, and 0.9 of the other checkout's; ready after at most 4 times the bare list
-and under 250 MiB. Exit code 1 when one is missed.
+Targets: at least the stock rate, and 0.9 of the other checkout's, with at most 1.03 of its CPU in the API
+server; ready after at most 4 times the bare list and under 250 MiB. Exit code 1 when one is missed.
 """
 
 from __future__ import annotations
@@ -46,6 +46,7 @@ ROOT = Path(__file__).parent.parent
 SUBNETS = 40
 REPLICAS = 25
 TARGETS = {"stock": 1.0, "other": 0.9}
+API_SERVER_CPU = 1.03
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
 
@@ -117,9 +118,11 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
     """Measure pods per second in turns. Returns the missed targets."""
     kinds = ["stock", "operator", *(["other"] if args.other else [])]
     runs: dict[str, list[dict[str, float]]] = {kind: [] for kind in kinds}
-    with running(bench.cluster, args) as first:
-        # Until an operator has written the policies' parameter, the API server looks for it at each write.
-        await until("the policies' parameter", lambda: first.said("DeviceClasses with fenced devices"), first)
+    for other in dict.fromkeys((args.other, None)):
+        await bench.use_policies_of(other)
+        with running(bench.cluster, args, other) as first:
+            # Until an operator has written the policies' parameter, a write has another cost.
+            await until("the parameter", partial(first.said, "DeviceClasses with fenced devices"), first)
     for pair in range(args.pairs):
         # The control plane changes with every run, so no kind is always the first.
         for kind in reversed(kinds) if pair % 2 else kinds:
@@ -135,6 +138,13 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
         print(f"operator/{kind}: median {median(ratios):.2f} (target {TARGETS[kind]}), pairs {each}")
         if median(ratios) < TARGETS[kind]:
             missed.append(f"throughput against {kind}")
+    if args.other:
+        cpu = "apiserver CPU ms"
+        ratios = sorted(a[cpu] / b[cpu] for a, b in zip(ours, runs["other"], strict=True))
+        each = " ".join(f"{ratio:.2f}" for ratio in ratios)
+        print(f"API server CPU: median {median(ratios):.3f} (target {API_SERVER_CPU}), pairs {each}")
+        if median(ratios) > API_SERVER_CPU:
+            missed.append("CPU of the API server")
     return missed
 
 
@@ -190,6 +200,7 @@ class Bench:
     def __init__(self, cluster: Cluster, admin: Client, args: argparse.Namespace) -> None:
         self.cluster, self.admin, self.args = cluster, admin, args
         self.folder = paths.cluster_dir(cluster.name)
+        self.installed = ROOT
 
     async def many(self, work: Iterable[Callable[[], Awaitable[Any]]], concurrency: int = 24) -> None:
         queue = list(work)
@@ -248,11 +259,22 @@ class Bench:
             },
         }
 
+    async def use_policies_of(self, other: Path | None) -> None:
+        """Replace the rights and policies by those of another checkout, or of this one."""
+        if (other or ROOT) != self.installed:
+            self.cluster.kubectl("delete", "-k", str(self.installed / "manifests/policies"))
+            self.installed = other or ROOT
+            for folder in ("manifests/operator/access", "manifests/policies"):
+                self.cluster.kubectl("apply", "--server-side", "-k", str(self.installed / folder))
+            await asyncio.sleep(2.0)  # the API server compiles them within a second
+
     async def throughput(self, kind: str, name: str) -> dict[str, float]:
         """One run in a namespace of its own: pods/s from the first pod made to the last one bound."""
         site = await self.site(name, fenced=kind != "stock")
         other = self.args.other if kind == "other" else None
-        with running(self.cluster, self.args, other) if kind != "stock" else nullcontext() as operator:
+        await self.use_policies_of(other)
+        named = () if other else (f"--self-tainting-drivers={site.driver}",)
+        with running(self.cluster, self.args, other, named) if kind != "stock" else nullcontext() as operator:
             figures = await self.measure(site, operator)
             await self.clear(site)
         site.close()
