@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from harness.nic import allocate
 from harness.operator import (
     FENCE,
     FINALIZER,
@@ -25,6 +26,9 @@ from e2e.errors import ApiError
 from e2e.product import MANIFESTS
 from sharing_affinity.api.cordons import DeviceName, cordon_of
 from sharing_affinity.api.plans import StoredPlan, storing
+from sharing_affinity.runtime import leftovers
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.login import Login
 
 NAMESPACE = "t-cleanup"
 RULES = "/apis/resource.k8s.io/v1/devicetaintrules"
@@ -119,6 +123,19 @@ def test_leftovers_of_a_killed_operator_are_removed(own_control_plane: Cluster) 
     for name in ("used", "unused", "half", "waits"):
         cluster.request("DELETE", f"{path}/{name}")
     eventually("the claims to be gone", lambda: not cluster.request("GET", path)["items"])
+
+
+async def test_a_claim_that_is_freed_meanwhile_is_no_failure(own_control_plane: Cluster) -> None:
+    """kube-controller-manager does this as soon as the guard of a claim without a pod is gone."""
+    site = Site(own_control_plane, "default")
+    metadata = {"name": "c", "annotations": {RECORD: "{}"}}
+    made = site.cluster.request("POST", site.path("claim"), {"metadata": metadata, "spec": site.claim_spec()})
+    allocate(site.cluster, made, "n1")
+    async with Client(Login(str(site.cluster.kubeconfig))) as client:
+        (found,) = await leftovers.find(client, "default")
+        site.cluster.request("PATCH", site.path("claim", "c", "status"), {"status": None}, content_type=MERGE)
+        assert await leftovers.Remover(client).remove(found) == ""
+    assert "annotations" not in site.get_claim("c")["metadata"]
 
 
 def told(site: Site) -> list[str]:
