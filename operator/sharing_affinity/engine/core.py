@@ -46,6 +46,7 @@ from sharing_affinity.engine.types import (
     FollowUp,
     MixedDevice,
     Notice,
+    NotServed,
     Options,
     Placed,
     PodKey,
@@ -70,6 +71,11 @@ def _once() -> Callable[[], bool]:
 
 def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
     return isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE and decision.finding is None
+
+
+def _is_foreign(answer: Unplaced | NotServed) -> bool:
+    cause = answer.finding.cause if answer.finding is not None else None
+    return answer.reason is Reason.NOT_OURS and cause is Cause.OTHER_SCHEDULER
 
 
 class Engine:
@@ -273,8 +279,9 @@ class Engine:
         return self._state.pending.reasons()
 
     def pending(self) -> int:
-        """How many pods wait."""
-        return len(self._state.pending)
+        """How many pods wait, apart from those that another scheduler can place alone."""
+        others = sum(len(pods) for answer, pods, _ in self._state.pending.refused() if _is_foreign(answer))
+        return len(self._state.pending) - others
 
     def unsettled(self) -> Mapping[str, tuple[str, str]]:
         """Claims with a lost write, which may still allocate them: UID to namespace and name."""

@@ -158,8 +158,6 @@ class ClaimReader:
     def _needs_operator(self, pod: Pod) -> bool:
         """Whether only affinity pools can serve a request of the pod. Raises :class:`NotReady`."""
         state = self._state
-        if state.pool_cache.stale:
-            raise NotReady(hints.RULES_APPLIED)
         claims = [claim for claim in state.claims_of(pod) if state.allocation_of(claim) is None]
         state.device_index.require(self.signatures(claims), pod.meta.namespace)
         requests = (ways for claim in claims for ways in self._wishes(0, claim))

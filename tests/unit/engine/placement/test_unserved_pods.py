@@ -38,9 +38,10 @@ def test_it_is_not_told_if_an_ordinary_pool_can_serve_it():
 
 def test_it_is_told_when_the_last_ordinary_pool_is_fenced():
     w = World(o.device_class(), o.node("node-b"), ORDINARY, o.claim("pod", "A"), o.pod("pod", **OTHER))
-    assert told(w) == {"pod": ""}
+    assert (told(w), w.engine.pending()) == ({"pod": ""}, 0)
     w.show(o.affinity_driver(), o.fence_rule())
     assert "scheduler other" in told(w)["pod"]
+    assert w.engine.pending() == 1
 
 
 def test_it_is_not_told_if_its_scheduler_may_allocate_the_device():
