@@ -6,13 +6,14 @@ from __future__ import annotations
 import json
 
 import pytest
+from harness.adopted import adoptable
 from harness.health import doctor, explain
 from harness.operator import STEADY_LEASE
 from harness.pods import Pods
 
 from e2e.cluster import wait_for
 from e2e.errors import ClusterError
-from e2e.installation import OPERATOR, AsPods
+from e2e.installation import OPERATOR
 from e2e.product import NAMESPACE, NIC_DRIVER
 
 RULE = f"devicetaintrule/sharing-affinity-{NIC_DRIVER}"
@@ -21,18 +22,9 @@ DRIVER = f"sharingaffinitydriver/{NIC_DRIVER}"
 
 @pytest.fixture
 def installed(two_nodes, namespace):
-    made = AsPods(two_nodes, two_nodes.nodes()[0])
-    try:
-        # Slices of an earlier test's driver remain for a while.
-        two_nodes.kubectl("delete", "resourceslices,sharingaffinityslices", "--all")
-        made.driver("--no-affinity", "--devices=1")
+    with adoptable(two_nodes, namespace) as made:
         made.operators(*STEADY_LEASE, "--fence-settle=1", "--cool-down=2")
         yield made
-    finally:
-        two_nodes.kubectl("delete", "pods", "--all", "--namespace", namespace)
-        two_nodes.kubectl("delete", DRIVER, "--ignore-not-found")
-        two_nodes.kubectl("wait", "--for=delete", RULE, check=False)
-        made.stop()
 
 
 def test_a_third_pod_waits_until_the_holders_end(two_nodes, installed, namespace):

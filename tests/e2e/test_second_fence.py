@@ -5,6 +5,7 @@ import json
 
 import pytest
 from harness.admission import refusals, tolerant
+from harness.adopted import adoptable
 from harness.history import History, subnet_of
 from harness.operator import STEADY_LEASE, command
 from harness.pods import Pods
@@ -13,7 +14,7 @@ from harness.scheduler import BLIND, UNLISTED, blind_scheduler
 from e2e import demo
 from e2e.cluster import wait_for
 from e2e.errors import ClusterError
-from e2e.installation import OPERATOR, AsPods
+from e2e.installation import OPERATOR
 from e2e.product import MANIFESTS, NAMESPACE, NIC_DRIVER
 
 DRIVER = f"sharingaffinitydriver/{NIC_DRIVER}"
@@ -22,22 +23,11 @@ FLAGS = (*STEADY_LEASE, "--fence-settle=1", "--cool-down=2", f"--scheduler-names
 
 @pytest.fixture
 def product(two_nodes, namespace):
-    made = AsPods(two_nodes, two_nodes.nodes()[0])
-    try:
-        # Slices of an earlier test's driver remain for a while.
-        two_nodes.kubectl("delete", "resourceslices,sharingaffinityslices", "--all")
-        made.driver("--no-affinity", "--devices=1")
+    with adoptable(two_nodes, namespace) as made:
         made.operators(*FLAGS)
         two_nodes.kubectl("delete", "-k", str(MANIFESTS / "overlays/default"), timeout=120)
         made.operators(*FLAGS)
         yield made
-    finally:
-        two_nodes.kubectl("delete", "pods", "--all", "--namespace", namespace)
-        two_nodes.kubectl("delete", DRIVER, "--ignore-not-found")
-        two_nodes.kubectl(
-            "wait", "--for=delete", f"devicetaintrule/sharing-affinity-{NIC_DRIVER}", check=False
-        )
-        made.stop()
 
 
 def tolerating(namespace, name):

@@ -2,13 +2,32 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import Any
 
 from e2e.errors import ApiError
+from e2e.installation import AsPods
+from e2e.product import NIC_DRIVER
 from harness.operator import SUBNET, Site, eventually
 
 DRIVERS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitydrivers"
 RULES = "/apis/resource.k8s.io/v1/devicetaintrules"
+
+
+@contextmanager
+def adoptable(cluster, namespace):
+    """The example NIC driver on real nodes, with one device and without sharing affinity."""
+    made = AsPods(cluster, cluster.nodes()[0])
+    try:
+        # Slices of an earlier test's driver remain for a while.
+        cluster.kubectl("delete", "resourceslices,sharingaffinityslices", "--all")
+        made.driver("--no-affinity", "--devices=1")
+        yield made
+    finally:
+        cluster.kubectl("delete", "pods", "--all", "--namespace", namespace)
+        cluster.kubectl("delete", "sharingaffinitydriver", NIC_DRIVER, "--ignore-not-found")
+        cluster.kubectl("wait", "--for=delete", f"devicetaintrule/sharing-affinity-{NIC_DRIVER}", check=False)
+        made.stop()
 
 
 def conditions(site: Site) -> dict[str, dict[str, Any]]:

@@ -74,6 +74,10 @@ def test_upgrade_and_roll_back(cluster, release, tmp_path):
     webhook = f"/apis/apps/v1/namespaces/{product.NAMESPACE}/deployments/sharing-affinity-webhook"
     assert cluster.request("GET", webhook)["spec"]["replicas"] == 1
 
+    if release == revisions.RELEASES[-1]:
+        run("helm uninstall sharing-affinity --namespace sharing-affinity-system --wait", INSTALL)
+        pods.start("installed-again", "b")
+        joins("installed-again")
     if release == "c90b21c":  # the wrong order delays new pods, and harms none
         run(undo_operator)
         versions_are(release, "new")

@@ -127,7 +127,7 @@ def add_schedulers(parser: argparse._ActionsContainer) -> None:
         "--scheduler-names",
         default=_SCHEDULERS,
         metavar="NAME,...",
-        help="allocate for pods with these schedulerNames; list only profiles of kube-scheduler "
+        help="allocate for pods with these schedulerNames; docs/limitations.md says which are safe "
         f"(default: {_SCHEDULERS})",
     )
 

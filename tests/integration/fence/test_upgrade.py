@@ -1,5 +1,5 @@
 """The policy on tolerations had a ConfigMap as its parameter. Upgrade, rollback and the last step of the
-upgrade never admit a claim that tolerates the fence, and freeze nothing."""
+upgrade never admit a claim that tolerates the fence. Neither they nor a reinstall freeze a policy."""
 
 import functools
 from contextlib import ExitStack
@@ -19,6 +19,7 @@ WITH_CONFIG_MAP = "adbb6aa"
 HELM = f"sharing-affinity --namespace {SYSTEM} --force-conflicts"
 UPGRADE = f"helm upgrade --install --create-namespace --take-ownership {HELM} charts/sharing-affinity"
 APPLY = "kubectl apply --server-side -k manifests/overlays/local"
+REMOVE = "kubectl delete -k manifests/policies"
 
 
 @pytest.mark.parametrize(
@@ -74,5 +75,11 @@ def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, 
             assert advice() == ""
             adopt("finished")
         assert (asking.problem, set(asking.results)) == (None, {False})
+
+        run(f"helm uninstall sharing-affinity --namespace {SYSTEM}" if install == UPGRADE else REMOVE)
+        eventually("the policies to be gone", lambda: may_tolerate(first))
+        change_to(ROOT, install)
+        again = adopt("installed-again")
+        eventually("the second fence", lambda: not may_allocate(again) and not may_allocate(first))
         assert first.allocation("holder")
         assert first.allocation("waiter") is None

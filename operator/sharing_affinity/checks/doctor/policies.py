@@ -59,19 +59,7 @@ async def check(client: Client, options: Options) -> AsyncIterator[Finding]:
     """Check that the policies exist, and that they stop what they have to."""
     stored = await snapshot.read(client, _ADMISSION)
     objects = await snapshot.read(client, (replace(kind, optional=True) for kind in _PUBLISHED))
-    engine = Engine(options)
-    for raw in objects:
-        engine.observe(Applied(raw), client.server_time)
-    snapshot.settle(engine)
-    device_classes, pools = engine.published()
-    classes = FencedClasses().find(device_classes, pools)
-    # Only the parameter shows which self-tainting drivers are named.
-    parameters = (raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == _PARAMETER)
-    drivers = {name for raw in parameters for name in policy_parameter.fenced_drivers(raw)}
-    declared = fenced_drivers.Declarations.of(engine.inventory())
-    drivers |= {
-        driver.name for driver in fenced_drivers.in_force(fenced_drivers.find(declared, pools, ()), ())
-    }
+    classes, drivers, tainted = _fenced(objects, options)
     rules = [raw for raw in objects if raw["kind"] == TAINT_RULES.kind and _is_own(raw)]
 
     absent = _absent(stored)
@@ -90,9 +78,25 @@ async def check(client: Client, options: Options) -> AsyncIterator[Finding]:
     if all(finding.verdict != WRONG for finding in findings):
         tried = "" if findings else f", and stop {len(attempts)} wrong requests in a dry run"
         yield Finding("policies", OK, f"all admission policies exist and are bound{tried}")
-    tainted = {pool.driver for pool in pools if any(d.fenced for d in pool.listed)}
     for finding in (*findings, *_advice(stored, sorted(tainted - drivers))):
         yield finding
+
+
+def _fenced(objects: Sequence[Json], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
+    """Find the classes and the drivers that the policies have to know, and all drivers with the taint."""
+    engine = Engine(options)
+    for raw in objects:
+        engine.observe(Applied(raw))
+    snapshot.settle(engine)
+    classes, pools = engine.published()
+    found = fenced_drivers.find(fenced_drivers.Declarations.of(engine.inventory()), pools, ())
+    drivers = {driver.name for driver in fenced_drivers.in_force(found, ())}
+    # Only the parameter shows which self-tainting drivers are named.
+    for raw in objects:
+        if (raw["kind"], raw["metadata"]["name"]) == _PARAMETER:
+            drivers |= policy_parameter.fenced_drivers(raw)
+    tainted = {pool.driver for pool in pools if any(device.fenced for device in pool.listed)}
+    return FencedClasses().find(classes, pools), drivers, tainted
 
 
 def _absent(stored: Sequence[Json]) -> set[str]:
@@ -178,10 +182,8 @@ def _on_claims(namespace: str) -> Iterator[_Attempt]:
 def _on_fences(namespace: str, classes: Sequence[str], drivers: Sequence[str]) -> Iterator[_Attempt]:
     claims = replace(CLAIMS, within=namespace).path
     for name in classes:
-        what, claim = (
-            f"a claim for DeviceClass {name} that tolerates every taint",
-            _claim(name, {"operator": "Exists"}),
-        )
+        what = f"a claim for DeviceClass {name} that tolerates every taint"
+        claim = _claim(name, {"operator": "Exists"})
         yield _Attempt("sharing-affinity-fence-tolerations", what, claims, claim, remedy=_CHECK_LEADER)
     for name in drivers:
         what, claim = f"another allocator for driver {name}", _claim(labels={_PROBE: name})

@@ -42,9 +42,8 @@ async def admission(
         if admitted is not None:
             # Rules for the namespace default need not hold for the one that is missing.
             verdict = WRONG if exists else UNKNOWN
-            for finding in [*_changes(workload, admitted, schedulers, found, verdict)] or [
-                Finding("pods", OK, found)
-            ]:
+            changes = [*_changes(workload, admitted, schedulers, found, verdict)]
+            for finding in changes or [Finding("pods", OK, found)]:
                 yield finding
         elif _CLASS_NEEDS_QUOTA in refusal:
             yield Finding("pods", WRONG, f"{found}: {refusal}", "add a ResourceQuota for the priority class")
