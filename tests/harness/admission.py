@@ -9,9 +9,11 @@ import pytest
 from e2e import local, versions
 from e2e.errors import ApiError
 from e2e.fixtures import CRDS
+from harness.operator import ACCOUNT, SYSTEM
 
 PARAMETER = "/apis/resource.k8s.io/v1/deviceclasses/sharing-affinity-fence"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+REFUSAL = "only the sharing-affinity operator allocates"
 #: The stage 1.38 changes the default.
 VERSIONS = [pytest.param(versions.DEFAULT_MINOR, id="default"), pytest.param("1.36", marks=pytest.mark.long)]
 
@@ -66,7 +68,7 @@ def may_allocate(site, *results, claim="probe", query=""):
     stored["status"] = {"allocation": {"devices": {"results": [device | one for one in results or [{}]]}}}
     del stored["metadata"]["resourceVersion"]
     path = site.path("claim", claim, "status") + query
-    return admits(site.cluster, "PUT", path, stored, "only the sharing-affinity operator allocates")
+    return admits(site.cluster, "PUT", path, stored, REFUSAL)
 
 
 @contextmanager
@@ -95,10 +97,22 @@ def changing_pods(cluster, namespace, field, value):
             cluster.request("DELETE", cluster.api.resource_path(one))
 
 
+def write_past_the_fence(cluster, path, claim):
+    """Store a claim's status as another allocator does while the second fence is open. If the fence is shut,
+    only the operator's account can play this."""
+    try:
+        return cluster.request("PUT", path, claim)
+    except ApiError as error:
+        if REFUSAL not in error.message:
+            raise
+    operator = f"--as=system:serviceaccount:{SYSTEM}:{ACCOUNT}"
+    text = json.dumps(claim, separators=(",", ":"))
+    return json.loads(
+        cluster.kubectl("replace", "--raw", path, "-f", "-", "--validate=false", operator, stdin=text)
+    )
+
+
 def refusals(cluster, namespace, pod):
     """How often the policy on allocations has stopped a scheduler, by the Events of the pod."""
     events = cluster.request("GET", f"/apis/events.k8s.io/v1/namespaces/{namespace}/events")["items"]
-    return sum(
-        event["regarding"]["name"] == pod and "only the sharing-affinity operator allocates" in event["note"]
-        for event in events
-    )
+    return sum(event["regarding"]["name"] == pod and REFUSAL in event["note"] for event in events)

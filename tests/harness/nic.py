@@ -15,6 +15,7 @@ from affinity_driver.driver import Driver, DriverOptions
 from affinity_driver.kube import KubeClient, Login
 from e2e.cluster import Cluster
 from e2e.product import DRIVER_NAMESPACE
+from harness.admission import write_past_the_fence
 from harness.kubelet import KubeletClient
 
 DRIVER = "nic.sharingaffinity.dev"
@@ -85,8 +86,8 @@ def allocate(
         },
     }
     metadata = claim["metadata"]
-    stored: dict[str, Any] = cluster.request(
-        "PUT", f"{_claims(metadata['namespace'])}/{metadata['name']}/status", body
+    stored: dict[str, Any] = write_past_the_fence(
+        cluster, f"{_claims(metadata['namespace'])}/{metadata['name']}/status", body
     )
     return stored
 

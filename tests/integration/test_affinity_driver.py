@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from harness.admission import write_past_the_fence
 from harness.adopted import DRIVERS, RULES, conditions, is_ready, rule
 from harness.operator import FENCE, MERGE, SUBNET, Process, Site, command, eventually, running
 
@@ -144,7 +145,7 @@ def test_extractors_that_do_not_compile_fence_nothing(operator: Process, site: S
 
 
 def test_an_allocation_past_the_fence_withholds_the_driver(operator: Process, site: Site) -> None:
-    """As by a kube-scheduler of an older version, in the middle of an upgrade."""
+    """As by a kube-scheduler of an older version, while the policies are removed."""
     node = site.node("n1")
     site.publish(node, extractors=None, fenced=False)
     site.declare(SUBNET)
@@ -162,7 +163,7 @@ def test_an_allocation_past_the_fence_withholds_the_driver(operator: Process, si
     body = {**foreign, "status": {"allocation": allocation}}
     body["metadata"]["finalizers"] = ["resource.kubernetes.io/delete-protection"]
     body = {**site.cluster.request("PUT", site.path("claim", "foreign"), body), "status": body["status"]}
-    site.cluster.request("PUT", site.path("claim", "foreign", "status"), body)
+    write_past_the_fence(site.cluster, site.path("claim", "foreign", "status"), body)
     eventually("the breach", lambda: conditions(site)["Ready"]["reason"] == "FenceBreached", process=operator)
     assert f"claim {site.namespace}/foreign" in conditions(site)["Ready"]["message"]
     site.run("next", "a")
