@@ -95,6 +95,8 @@ def test_beta_device_taint_rules_fence_a_driver() -> None:
             site.run("c", "c")
             eventually("c to be refused", lambda: site.condition_of("c"))
         cluster.kubectl("delete", "-k", str(ROOT / "manifests/policies"))
+        assert command(cluster.kubeconfig, "cleanup", "--yes").returncode == 1
+        cluster.kubectl("delete", driver, "--cascade=orphan")
         assert command(cluster.kubeconfig, "cleanup", "--yes").returncode == 0
         site.until_bound("c")
     finally:
