@@ -11,7 +11,7 @@ import pytest
 from harness import objects as o
 from harness.admission import PARAMETER, may_tolerate
 from harness.faults import FaultProxy
-from harness.operator import MERGE, SYSTEM, Process, Site, eventually
+from harness.operator import MERGE, SYSTEM, Process, Site, eventually, running
 
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
@@ -22,8 +22,14 @@ from sharing_affinity.runtime.writes import policy_parameter
 from sharing_affinity.runtime.writes.policy_parameter import PolicyParameter
 
 LISTED = "sharingaffinity.dev/fenced-classes"
-FLAGS = ("--fence-settle", "0.2")
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"
+
+
+@pytest.fixture
+def operator(kubeconfig):
+    """For one test only, because it would undo at once what the other writes."""
+    with running(kubeconfig, "--fence-settle", "0.2") as process:
+        yield process
 
 
 def add_class(site: Site, name: str, selector: str) -> str:
