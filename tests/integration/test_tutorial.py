@@ -117,6 +117,8 @@ def test_the_tutorial_does_what_it_says(
     intruder = cluster.request("POST", CLAIMS.format(namespace), body)
     allocated = allocate(cluster, intruder, node, device(claims["red-1"]), driver=DRIVER)
     (refused,) = kubelet.prepare(allocated).values()
-    assert any(refused.error.endswith(text) for text in REFUSAL), refused.error
+    # The blue pod gets the first accelerator if all three wait together.
+    texts = (text.replace("crypto0", device(claims["red-1"])) for text in REFUSAL)
+    assert any(map(refused.error.endswith, texts)), refused.error
     assert all(error == "" for error in kubelet.unprepare(*claims.values(), intruder).values())
     cluster.request("DELETE", f"/apis/resource.k8s.io/v1/deviceclasses/{DRIVER}")
