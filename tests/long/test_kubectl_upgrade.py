@@ -66,4 +66,4 @@ def test_upgrade_roll_back_and_install_again(two_nodes, namespace, tmp_path):
         assert history.violations(NIC_DRIVER, 16, subnet_of) == []
     finally:
         pods.end(*pods.names())
-        new.stop()
+        old.stop()
