@@ -57,6 +57,8 @@ def blind_scheduler(cluster, folder):
     config.write_text(json.dumps(settings))
     (binaries,) = build.ensure(versions.kubernetes(cluster.kubernetes))
     flags = [f"--config={config}", "--secure-port=0", "--feature-gates=DRADeviceTaintRules=false"]
+    if cluster.kubernetes == "1.38":  # it locks the gate
+        flags.append("--emulated-version=1.37")
     with subprocess.Popen([binaries / "kube-scheduler", *flags], stderr=subprocess.DEVNULL) as process:
         try:
             yield
