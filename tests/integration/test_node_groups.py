@@ -206,7 +206,7 @@ def test_a_deleted_group_leaves_no_placeholder(fleet):
 def test_a_scheduling_gate_on_pause_pods_is_reported_before_the_first_node(fleet):
     gates = [{"name": "kueue.x-k8s.io/admission"}]
     with changing_pods(fleet.cluster, NAMESPACE, "schedulingGates", gates):
-        ask, _ = reversed(pods_of(fleet.cluster.request("POST", f"{GROUPS}?dryRun=All", node_group())))
+        _, ask = pods_of(fleet.cluster.request("POST", f"{GROUPS}?dryRun=All", node_group()))
         probe = f"{PLACEHOLDERS}?dryRun=All"
         wait_for("the gate", lambda: fleet.cluster.request("POST", probe, ask)["spec"]["schedulingGates"])
         fleet.declare()

@@ -145,6 +145,11 @@ def _rule_taint(reader: Reader, metadata: Reader) -> Taint:
     return replace(taint, added=max(taint.added, created))
 
 
+def is_fence_rule(rule: TaintRule) -> bool:
+    """Whether this is the operator's rule for a driver, and fences all its devices."""
+    return rule.meta.name == names.fence_rule(rule.driver) and rule.fences(rule.driver, "", "")
+
+
 def fence_of(driver: str, uid: str) -> dict[str, Any]:
     """The DeviceTaintRule that fences all devices of a driver. It goes with the SharingAffinityDriver of this
     UID."""

@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import AffinityDriver, MetadataSlice, TaintRule, names
 from sharing_affinity.api.policy_parameter import FencedDriver
+from sharing_affinity.api.taints import is_fence_rule
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.pools import Pool
 
@@ -46,9 +47,8 @@ def find(declared: Declarations, pools: Collection[Pool], named: Collection[str]
     objects = {driver.meta.name: (driver,) for driver in declared.drivers}
     found = {name: FencedDriver(name, owners) for name, owners in objects.items()}
     found |= {driver.name: driver for driver in _self_tainting(declared, pools, named)}
-    for rule in declared.rules:
-        if rule.meta.name == names.fence_rule(rule.driver) and rule.fences(rule.driver, "", ""):
-            found[rule.driver] = FencedDriver(rule.driver, (rule, *objects.get(rule.driver, ())))
+    for rule in filter(is_fence_rule, declared.rules):
+        found[rule.driver] = FencedDriver(rule.driver, (rule, *objects.get(rule.driver, ())))
     return [found[name] for name in sorted(found)]
 
 

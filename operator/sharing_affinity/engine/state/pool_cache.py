@@ -24,6 +24,7 @@ from sharing_affinity.api import (
     TaintRule,
     names,
 )
+from sharing_affinity.api.taints import is_fence_rule
 from sharing_affinity.engine.types import Options, PoolId
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import Pool, validate
@@ -131,8 +132,7 @@ class PoolCache:
 
     def put_rule(self, rule: TaintRule, now: float) -> tuple[PoolId, ...]:
         self._own_rules.pop(rule.meta.name, None)
-        own = rule.meta.name == names.fence_rule(rule.driver) and rule.fences(rule.driver, "", "")
-        if own and rule.taint is not None and rule.taint.added is not None:
+        if is_fence_rule(rule) and rule.taint is not None and rule.taint.added is not None:
             self._own_rules[rule.meta.name] = rule.taint.added
         before = self.rules.get(rule.meta.name)
         left: tuple[PoolId, ...] = ()
