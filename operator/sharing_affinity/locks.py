@@ -13,7 +13,6 @@ result with admin access is no holder.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -169,20 +168,8 @@ class Ledger:
                     del self._by_pool[device[:2]]
         return frozenset(devices)
 
-    @contextmanager
-    def without(self, uids: Iterable[str]) -> Iterator[None]:
-        """Release what these claims hold for a moment, to try a search."""
-        held = {
-            uid: [(device, self._by_device[device][uid, i]) for i, device in enumerate(self.devices_of(uid))]
-            for uid in uids
-        }
-        for uid in held:
-            self.drop(uid)
-        try:
-            yield
-        finally:
-            for uid, holds in held.items():
-                self.place(uid, holds)
+    def holds_of(self, uid: str) -> list[tuple[DeviceId, Hold]]:
+        return [(device, self._by_device[device][uid, i]) for i, device in enumerate(self.devices_of(uid))]
 
     def devices_of(self, uid: str) -> tuple[DeviceId, ...]:
         return self._by_claim.get(uid, ())

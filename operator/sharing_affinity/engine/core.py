@@ -7,26 +7,23 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Mapping
-from contextlib import suppress
-from dataclasses import replace
-from typing import Any, TypeGuard, cast
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from typing import Any
 
 from sharing_affinity.allocator import Selectors
-from sharing_affinity.api import BadObject, Claim, DeviceClass, KubernetesVersion, Pod, Record
+from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit, releases
 from sharing_affinity.engine.audit import STEP
+from sharing_affinity.engine.cycle import SchedulingCycle
 from sharing_affinity.engine.drains import Drains, DrainSearch
-from sharing_affinity.engine.follow_ups import FollowUps, guarded, needs_guard
-from sharing_affinity.engine.gangs import Gangs, depends_on_gang
-from sharing_affinity.engine.hints import evaluated
-from sharing_affinity.engine.placement.placer import DETAIL, Placer
-from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
+from sharing_affinity.engine.evaluations import Evaluations, at_once, final_answer
+from sharing_affinity.engine.follow_ups import FollowUps
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.preemption.admission import Admission
 from sharing_affinity.engine.preemption.supervisor import Supervisor
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
-from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
@@ -34,8 +31,6 @@ from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
 from sharing_affinity.engine.scaling.planner import Planner
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,
@@ -63,16 +58,6 @@ from sharing_affinity.extraction import RequestKeys
 from sharing_affinity.pools import Pool
 
 
-def _once() -> Callable[[], bool]:
-    """Return a function that is true for the first call only."""
-    answers = iter((True,))
-    return lambda: next(answers, False)
-
-
-def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
-    return isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE and decision.finding is None
-
-
 def _is_foreign(answer: Unplaced | NotServed) -> bool:
     cause = answer.finding.cause if answer.finding is not None else None
     return answer.reason is Reason.NOT_OURS and cause is Cause.OTHER_SCHEDULER
@@ -94,17 +79,14 @@ class Engine:
         """``extractions`` and ``selectors`` are caches that several engines may share."""
         self.options = options or Options()
         self._state = ClusterState(self.options, extractions, selectors)
-        self._decider = Placer(self._state)
-        self._gangs = Gangs(self._state, self._decider)
+        self._evaluations = Evaluations(self._state)
+        self._placer = Placer(self._state)
         self._follow_ups = FollowUps(self._state)
-        self._admission = Admission(self._state, self._decider)
+        self._admission = Admission(self._state, self._placer)
         self._supervisor = Supervisor(self._state, self._admission)
-        self._planner = Planner(self._state, self._decider, self.extract)
-        self._pools: set[PoolId] = set()
-        self._slices: set[str] = set()
-        self._problems: list[BadObject] = []
-        self._turn = False
-        """Extractions and look-ups take turns, so that neither delays the other."""
+        self._cycle = SchedulingCycle(self._state, self._placer, self._admission, self._supervisor)
+        self._node_planner = Planner(self._state, self._placer, self._evaluations)
+        self._note = self._state.note
 
     @property
     def extractions(self) -> ExtractionQueue:
@@ -132,46 +114,19 @@ class Engine:
         self.renew()
         return changes
 
-    def _note(self, changes: Changes) -> Changes:
-        """Wake the pods that a change may help, and store the change for :meth:`settle`."""
-        self._state.pending.happened(changes.hints)
-        self._pools |= changes.pools
-        self._slices |= changes.slices
-        self._problems += changes.problems
-        return changes
-
     def extract(self, budget: int = 1) -> int:
         """Do at most ``budget`` steps of the work that decisions and locks wait for.
 
         A step evaluates one extractor or one selector, or looks at one pool. The CEL cost limit bounds its
         time. Call this before deciding, until it returns 0. Returns the minimum number of remaining steps.
         """
-        state = self._state
-        for _ in range(budget):
-            if state.pool_cache.stale:
-                self._note(state.refresh_stale(1))
-            elif state.device_index.busy and (self._turn or not state.extractions.busy):
-                self._turn = False
-                self._note(Changes(state.device_index.work()))
-            elif state.extractions.busy:
-                self._turn = True
-                self._note(Changes(frozenset(evaluated(*made) for made in state.extractions.run(1))))
-            else:
-                break
-        if not state.extractions.busy and state.holders.unextracted:
-            self._note(state.settle_extractions())
-        return len(state.pool_cache.stale) + state.device_index.waiting + state.extractions.waiting
+        return self._evaluations.run(budget)
 
     def settle(self) -> Changes:
         """Return all changes since the last call."""
-        self._slices |= lock_table.slices_of(self._state, self._state.extractor_health.changed())
-        changes = Changes(
-            pools=frozenset(self._pools), slices=frozenset(self._slices), problems=tuple(self._problems)
-        )
-        self._pools.clear()
-        self._slices.clear()
-        self._problems.clear()
-        return changes
+        (pools, slices, problems), self._state.unreported = self._state.unreported, (set(), set(), [])
+        slices |= lock_table.slices_of(self._state, self._state.extractor_health.changed())
+        return Changes(pools=frozenset(pools), slices=frozenset(slices), problems=tuple(problems))
 
     def work(
         self, now: float, new_uuid: Callable[[], str], more: Callable[[], bool] = lambda: True
@@ -182,97 +137,19 @@ class Engine:
         """
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:
-            if self._state.groups.needed(self._state.pods[turn.pod]):
-                decided += self._take_gang_turn(turn, now, new_uuid)
-            else:
-                decided.append(self._take_turn(turn, now, new_uuid))
+            decided += self._cycle.take(turn, now, new_uuid)
         return tuple(decided)
-
-    def _take_turn(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> Decided:
-        pending, pod = self._state.pending, turn.pod
-        like = self._likeness(pod)
-        standing = pending.standing(like)
-        if standing is not None and standing.answer is not None:
-            # An equal pod was refused, and no event since then could help.
-            return self._decided(turn, standing.answer, pending.park(pod, standing, now))
-        return self._end_turn(turn, self.decide(pod, now, new_uuid), like, now)
-
-    def _likeness(self, key: PodKey) -> Hashable:
-        plans = self._state.plans
-        if not plans.enabled:
-            return likeness(self._state, key)
-        # Closed devices are open to their waiter and to replacements.
-        return key if key in plans.by_pod else (likeness(self._state, key), service_of(self._state.pods[key]))
-
-    def _take_gang_turn(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
-        state, pod = self._state, self._state.pods[turn.pod]
-        alone = self._decider.decide(turn.pod, now, new_uuid)
-        if not depends_on_gang(alone):
-            return [self._end_turn(turn, alone, turn.pod, now)]
-        members = state.groups.members(pod)
-        # Waiting for members does not lengthen the back-off of the complete gang.
-        complete = len(members.ready) >= state.groups.needed(pod)
-        like = (pod.meta.namespace, pod.group, complete)
-        if complete and (answer := state.pending.join(turn.pod, like)) is not None:
-            return [self._decided(turn, answer, [turn.pod])]
-        plan = self._gangs.plan(pod, now, new_uuid)
-        if plan.refusal is None:
-            members.refused = False
-            # The pod is not in the plan if its claim was allocated for another member.
-            state.pending.put(pod)
-            return [
-                self._end_turn(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items()
-            ]
-        lasts = plan.refusal.reason not in (Reason.EXTRACTION_PENDING, Reason.WAITING)
-        members.refused = complete and lasts
-        parking = Parking(like, plan.refusal.hints, plan.refusal, plan.refusal.retry_at, patient=lasts)
-        told = [
-            key for member in (turn.pod, *plan.members) for key in state.pending.park(member, parking, now)
-        ]
-        return [self._decided(turn, plan.refusal, told)]
-
-    def _end_turn(self, turn: Turn, decision: Decision, like: Hashable, now: float) -> Decided:
-        pending, pod = self._state.pending, turn.pod
-        lasting = self._state.lasting_hints(pod)
-        if isinstance(decision, Placed):
-            # The pod is tried again if a claim does not get its allocation, or loses it.
-            parking = Parking(pod, lasting)
-            self.assume(decision)
-        else:
-            passing = decision.reason in (Reason.EXTRACTION_PENDING, Reason.WAITING)
-            # A finding about one pod or its claims does not apply to equal pods.
-            shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
-            shared |= decision.finding is not None and decision.finding.cause is Cause.NO_GROUP_DEVICE
-            if decision.finding == Cause.EARLIER_BINDS():
-                passing, shared = False, True
-            hints = decision.hints | lasting
-            retry_at = decision.retry_at
-            if self._state.plans.enabled and _found_no_node(decision):
-                self._admission.offer(self._state.pods[pod])
-                retry_at = min(filter(None, (retry_at, self._admission.next_rest_end(now))), default=None)
-            parking = Parking(like if shared else pod, hints, decision, retry_at, patient=not passing)
-        return self._decided(turn, decision, pending.park(pod, parking, now))
-
-    def _decided(self, turn: Turn, decision: Decision, pods: Iterable[PodKey]) -> Decided:
-        uids = {key: self._state.pods[key].meta.uid for key in pods}
-        claim = None
-        if isinstance(decision, Unplaced) and decision.claim:
-            claim = self._state.claims.get((turn.pod[0], decision.claim))
-        return Decided(turn.pod, decision, uids, turn.unhinted, claim.meta.uid if claim is not None else "")
 
     def run_until_settled(self, now: float, new_uuid: Callable[[], str]) -> Iterator[Decided]:
         """Decide until nothing changes. Time stands still, so back-offs are skipped."""
+        pending = self._state.pending
         while True:
-            while self.extract(1000):
-                pass
-            self.plan(now)
-            decided = self.work(now, new_uuid, _once())
-            if not decided:
-                self._state.pending.hurry()
-                decided = self.work(now, new_uuid, _once())
-            if not decided:
+            final_answer(lambda: self.plan(now), self.extract)
+            if (turn := pending.next(now)) is None:
+                pending.hurry()
+            if (turn := turn or pending.next(now)) is None:
                 return
-            yield from decided
+            yield from self._cycle.take(turn, now, new_uuid)
 
     def waiting(self) -> Counter[Reason]:
         """The number of pending pods by reason."""
@@ -310,26 +187,11 @@ class Engine:
 
         ``new_uuid`` creates share IDs. ``now`` becomes the allocationTimestamp, in whole seconds.
         """
-        return self._decide(pod, now, new_uuid, DETAIL)
-
-    def _decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int) -> Decision:
-        decision = self._decider.decide(pod, now, new_uuid, detail)
-        if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
-            plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)
-            return plan.refusal or plan.members.get(pod, decision)
-        if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
-            return guarded(decision)
-        if pod in self._state.plans.by_pod and _found_no_node(decision):
-            return replace(decision, outlook=self._supervisor.outlook(self._state.plans.by_pod[pod]))
-        return decision
+        return self._cycle.decide(pod, now, new_uuid)
 
     def explain(self, pod: PodKey, now: float) -> Decision:
         """As :meth:`decide`, but the diagnosis covers every node in detail, and there may be advice."""
-        decision = self._decide(pod, now, lambda: "", detail=1 << 30)
-        if _found_no_node(decision):
-            with suppress(NotReady):
-                return replace(decision, advice=self._admission.attempt(pod, now, self._admission.advice))
-        return decision
+        return self._cycle.explain(pod, now)
 
     def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
         """Close devices for refused pods, until none is left or ``more()`` is false."""
@@ -356,7 +218,7 @@ class Engine:
 
     def scale_up(self, now: float) -> Generator[None, None, ScaleUp]:
         """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps."""
-        return self._planner.plan(now)
+        return self._node_planner.plan(now)
 
     def queue_revision(self) -> int:
         """A number that changes with the set of pods that found no node. Then a new plan is urgent."""
@@ -364,12 +226,7 @@ class Engine:
 
     def scale_up_at_once(self, now: float) -> ScaleUp:
         """As :meth:`scale_up`, in one step."""
-        steps = self.scale_up(now)
-        while True:
-            try:
-                next(steps)
-            except StopIteration as end:
-                return cast("ScaleUp", end.value)
+        return at_once(self.scale_up(now))
 
     def fleet(self, group: str, namespace: str) -> Fleet | None:
         """The nodes of a node group, and its placeholders in ``namespace``. None: there is no such group."""
@@ -381,17 +238,12 @@ class Engine:
 
     def claim_keys(self, pod: PodKey) -> tuple[RequestKeys, ...]:
         """The affinity keys of a pending pod's claims. Call after :meth:`explain`."""
-        pod_claims = self._decider.reader.open(pod)
-        return tuple(self._decider.reader.claim_keys(pod_claims)) if isinstance(pod_claims, PodClaims) else ()
+        pod_claims = self._placer.reader.open(pod)
+        return tuple(self._placer.reader.claim_keys(pod_claims)) if isinstance(pod_claims, PodClaims) else ()
 
     def assume(self, placement: Placed) -> Changes:
         """Count the claims of a placement as allocated, until the watch shows them or they are forgotten."""
-        self._state.assume_placed(placement)
-        # Often an equal pod follows. Its decision then finds the index up to date.
-        claims = [self._state.claims.get((write.namespace, write.name)) for write in placement.writes]
-        self._state.device_index.follow(self._decider.reader.signatures(c for c in claims if c is not None))
-        results = [r for write in placement.writes for r in write.record.results]
-        return self._note(Changes(pools=frozenset((r.driver, r.pool) for r in results)))
+        return self._cycle.assume(placement)
 
     def confirm(self, uid: str, resource_version: str = "", attempt: str = "") -> Changes:
         """The allocation of a claim was stored with this resourceVersion. The claim stays assumed until the
@@ -441,8 +293,8 @@ class Engine:
         return tuple(self._state.assumed)
 
     def misfit(self, pod: PodKey) -> Finding | None:
-        """Why a pod cannot run on the node that its claims select."""
-        return self._decider.misfit(pod)
+        """Why a pod cannot run on the node that its claims select, even if kube-scheduler preempts there."""
+        return self._placer.misfit(pod)
 
     def pinned_node(self, pod: PodKey) -> str:
         """The node that the claims of a pod select, if all of them are allocated; otherwise empty."""
@@ -491,7 +343,7 @@ class Engine:
 
     def drains(self, now: float, new_uuid: Callable[[], str]) -> Drains:
         """The devices that drains would free. For commands: this may take seconds."""
-        return DrainSearch(self._state, self.extract, now, new_uuid).run()
+        return DrainSearch(self._state, self._evaluations, now, new_uuid).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
         """The devices whose confirmed holders have different keys."""

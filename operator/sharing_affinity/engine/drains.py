@@ -10,18 +10,20 @@ Everything is taken back at the end. The work is bounded, but not sliced, so it 
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Claim, Pod, TaintRule, parse_taint_rule
+from sharing_affinity.api import Claim, Pod, parse_taint_rule
 from sharing_affinity.api.cordons import CORDON, DeviceName, cordon_of
 from sharing_affinity.api.meta import ObjectMeta
+from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, tally
 from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import Gone, Placed, PodKey, Reason
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import Placed, PodKey
 from sharing_affinity.locks import DeviceId
 
 DRAINS: Final = 20
@@ -53,16 +55,10 @@ class Drains:
 
 
 class DrainSearch:
-    """``extract`` is :meth:`Engine.extract`."""
-
     def __init__(
-        self,
-        state: ClusterState,
-        extract: Callable[[int], int],
-        now: float,
-        new_uuid: Callable[[], str],
+        self, state: ClusterState, evaluations: Evaluations, now: float, new_uuid: Callable[[], str]
     ) -> None:
-        self._state, self._placer, self._extract = state, Placer(state), extract
+        self._state, self._placer, self._evaluations = state, Placer(state), evaluations
         self._now, self._new_uuid = now, new_uuid
         self._decisions = 0
         self._targets: set[DeviceId] = set()
@@ -70,9 +66,8 @@ class DrainSearch:
     def run(self) -> Drains:
         state, tried = self._state, 0
         found: list[Drain] = []
-        with ExitStack() as played:
-            played.callback(setattr, state, "options", state.options)
-            state.options = replace(state.options, bind_wait=0.0)  # no replacement is ever bound
+        with WhatIf(state) as played:
+            played.configure(bind_wait=0.0)  # no replacement is ever bound
             for device in self._candidates():
                 pods = None if device.id in self._targets else self._evictable(device.id)
                 if not pods:
@@ -80,10 +75,10 @@ class DrainSearch:
                 if len(found) >= DRAINS or tried >= DEVICES or self._decisions >= DECISIONS:
                     return Drains(tuple(found), complete=False)
                 tried += 1
-                with ExitStack() as undo:
-                    if moves := self._play(device, pods, undo):
+                with WhatIf(state) as world:
+                    if moves := self._play(device, pods, world):
                         found.append(Drain(device, moves))
-                        played.push(undo.pop_all())
+                        world.keep(played)
         return Drains(tuple(found), complete=True)
 
     def _candidates(self) -> list[DeviceUse]:
@@ -121,24 +116,24 @@ class DrainSearch:
                 pods[pod.key] = pod
         return [pods[key] for key in sorted(pods)]
 
-    def _play(self, device: DeviceUse, pods: list[Pod], undo: ExitStack) -> tuple[Move, ...]:
+    def _play(self, device: DeviceUse, pods: list[Pod], world: WhatIf) -> tuple[Move, ...]:
         """Drain a device. Returns no moves if that does not reduce the number of locked devices."""
-        state, ledger = self._state, self._state.ledger
+        ledger = self._state.ledger
         cordon = parse_taint_rule(cordon_of(DeviceName(*device.id), "resource.k8s.io/v1"))
-        self._add("DeviceTaintRule", replace(cordon, meta=self._new_meta(cordon.meta)), undo)
+        world.add("DeviceTaintRule", replace(cordon, meta=self._new_meta(cordon.meta)), self._now)
         claims = [claim for pod in pods for claim in self._own_claims(pod).values()]
-        before = {held for claim in claims for held in ledger.devices_of(claim.meta.uid)}
-        for claim in claims:
-            undo.enter_context(state.without(claim))
+        before = {held for claim in claims for held in world.hold(claim.meta.uid, ())}
+        for pod in pods:
+            world.count(pod, "")
         # Pods with several devices may free others as well, and lock as many again.
         spare = sum(self._is_ours(d) and not ledger.occupancy(d).holds for d in before - {device.id})
         moves: list[Move] = []
         targets: set[DeviceId] = set()
         for pod in pods:
-            placed = self._decide(self._replacement(pod, undo))
+            placed = self._decide(self._replacement(pod, world))
             if placed is None:
                 return ()
-            state.assume_placed(placed, trial=True)
+            world.assume(placed)
             uids = {write.uid for write in placed.writes}
             taken = {d: ledger.occupancy(d) for uid in uids for d in ledger.devices_of(uid)}
             new = [(d[0], o.keys) for d, o in taken.items() if all(hold.uid in uids for hold in o.holds)]
@@ -158,34 +153,25 @@ class DrainSearch:
         """The claims that end with the pod, by name."""
         return {c.meta.name: c for c in self._state.claims_of(pod) if c.owner_pod == pod.meta.uid}
 
-    def _replacement(self, pod: Pod, undo: ExitStack) -> PodKey:
+    def _replacement(self, pod: Pod, world: WhatIf) -> PodKey:
         """Add the pod that the controller would create, with its claims."""
         meta, names = self._new_meta(pod.meta), {}
         for name, claim in self._own_claims(pod).items():
             bare = replace(claim, allocation=None, reserved_for=(), record=None, annotated=False)
             new = replace(bare, meta=self._new_meta(claim.meta), owner_pod=meta.uid)
-            self._add("ResourceClaim", new, undo)
+            world.add("ResourceClaim", new, self._now)
             names[name] = new.meta.name
         claims = tuple(replace(entry, claim=names.get(entry.claim, entry.claim)) for entry in pod.claims)
         unbound = replace(pod, node_name="", nominated_node="", scheduled=False, refusal=None, plan=None)
-        self._add("Pod", replace(unbound, meta=meta, claims=claims, phase="Pending"), undo)
+        world.add("Pod", replace(unbound, meta=meta, claims=claims, phase="Pending"), self._now)
         return meta.key
 
     def _new_meta(self, old: ObjectMeta) -> ObjectMeta:
         uid = self._new_uuid()
         return ObjectMeta(old.namespace, f"{old.name}-{uid}", uid, "", old.created)
 
-    def _add(self, kind: str, view: Pod | Claim | TaintRule, undo: ExitStack) -> None:
-        self._state.take(kind, view, self._now)
-        undo.callback(self._state.observe, Gone(kind, *view.meta.key, view.meta.uid), self._now)
-
     def _decide(self, key: PodKey) -> Placed | None:
         self._decisions += 1
-        while True:
-            while self._extract(1000):
-                pass
-            decision = self._placer.decide(key, self._now, self._new_uuid, 0)
-            if isinstance(decision, Placed):
-                return None if decision.victims else decision
-            if decision.reason is not Reason.EXTRACTION_PENDING:
-                return None
+        ask = partial(self._placer.decide, key, self._now, self._new_uuid, 0)
+        decision = final_answer(ask, self._evaluations.run)
+        return decision if isinstance(decision, Placed) and not decision.victims else None

@@ -15,11 +15,13 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.marks import GUARD_ENTRY
 from sharing_affinity.engine import hints
+from sharing_affinity.engine.evaluations import catch_up
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, Signature, TooManySignatures
+from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.state.pod_groups import group_key
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Decision, NotServed, Placed, PodKey, Reason, Unplaced
 
 
@@ -81,44 +83,25 @@ class Gangs:
     def _only_joins(self, key: PodKey) -> bool:
         return any(claim.only_joins for claim in self._state.claims_of(self._state.pods[key]))
 
-    def _signatures(self, pods: list[PodKey]) -> list[Signature]:
-        state = self._state
-        claims = (claim for key in pods for claim in state.claims_of(state.pods[key]))
-        return list(dict.fromkeys(self._placer.reader.signatures(claims)))
-
     def _try(
         self, pods: list[PodKey], now: float, new_uuid: Callable[[], str], detail: int
     ) -> dict[PodKey, Decision]:
         state = self._state
         # Selectors are evaluated before the plan, in steps between other decisions.
-        signatures, namespace = self._signatures(pods), pods[0][0]
+        claims = (claim for key in pods for claim in state.claims_of(state.pods[key]))
+        signatures, namespace = list(dict.fromkeys(self._placer.reader.signatures(claims))), pods[0][0]
         state.device_index.require(signatures, namespace)
         decisions: dict[PodKey, Decision] = {}
-        assumed: list[Placed] = []
         refused: dict[Hashable, Decision] = {}
-        try:
+        with WhatIf(state) as world:
             for key in pods:
                 like = likeness(state, key)
                 decision = refused.get(like) or self._placer.decide(key, now, new_uuid, detail)
                 if isinstance(decision, Placed):
-                    decision = _reserved_for_guard(decision)
-                    assumed.append(decision)
-                    state.assume_placed(decision, trial=True)
-                    self._update_index(signatures, namespace)
+                    world.assume(decision := _reserved_for_guard(decision))
+                    catch_up(state, signatures, namespace)
                 elif depends_on_gang(decision):
                     refused[like] = decision
                 decisions[key] = decision
-        finally:
-            for write in (write for placed in assumed for write in placed.writes):
-                state.release_assumption(write.uid)
-        self._update_index(signatures, namespace)
+        catch_up(state, signatures, namespace)
         return decisions
-
-    def _update_index(self, signatures: list[Signature], namespace: str) -> None:
-        """Apply the plan's own changes to the index. Waiting would not help: each plan makes them again."""
-        state = self._state
-        while True:
-            try:
-                return state.device_index.require(signatures, namespace)
-            except NotReady:
-                state.pending.happened(state.device_index.work())

@@ -27,14 +27,15 @@ Each step depends only on the claim, so a new leader continues where the previou
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import ExitStack
 from hashlib import blake2b
 from typing import Final
 
 from sharing_affinity.api import Allocation, Claim, Pod
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Decision, Placed, PodKey, Reason, Release, Unplaced
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import is_repelled
@@ -180,11 +181,16 @@ class _Others:
     def _could_have(self, claims: list[Claim], own: set[PodKey]) -> bool:
         if not self._left:
             return False
-        devices = {device for claim in claims for device in self._state.ledger.devices_of(claim.meta.uid)}
+        state = self._state
         nodes = {claim.allocation.node for claim in claims if claim.allocation is not None}
-        with ExitStack() as freed:
-            hints = [hint for claim in claims for hint in freed.enter_context(self._state.without(claim))]
-            groups = self._state.pending.waiting_for(hints)
+        with WhatIf(state) as world:
+            devices = {device for claim in claims for device in world.hold(claim.meta.uid, ())}
+            left = [
+                world.count(state.pods[key], "") for c in claims for key in state.pods_of_claim.get(c.key, ())
+            ]
+            groups = state.pending.waiting_for(
+                [*state.freed(devices), *map(hints.room_on, filter(None, left))]
+            )
             for pods in sorted(groups, key=lambda pods: _lot(next(iter(pods)), self._now)):
                 pod = next((key for key in pods if key not in self._helped and key not in own), None)
                 if pod is None:
@@ -194,9 +200,7 @@ class _Others:
                 self._left -= 1
                 decision = self._decide(pod)
                 # In a gang, another member may be the one that gets the device.
-                starts_gang = isinstance(decision, Placed) and self._state.groups.needed(
-                    self._state.pods[pod]
-                )
+                starts_gang = isinstance(decision, Placed) and state.groups.needed(state.pods[pod])
                 if starts_gang or _uses(decision, nodes, devices):
                     self._helped.add(pod)
                     return True

@@ -7,9 +7,9 @@ from typing import Any
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.command_errors import CommandError, suggestion
-from sharing_affinity.engine import Decision, Engine, Placed, PodKey, Unplaced
+from sharing_affinity.engine import Placed, Unplaced
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.inspection import missing_keys, odd_holders, offline, preemption
-from sharing_affinity.inspection.loading import extract_all
 from sharing_affinity.inspection.offline import Simulation
 
 OUTAGE = "OperatorUnavailable"
@@ -74,7 +74,8 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         ]
         return content
     if isinstance(decision, Unplaced) and not brief:
-        decision = _explained(simulation.engine, key, offline.EPOCH + after)
+        engine = simulation.engine
+        decision = final_answer(lambda: engine.explain(key, offline.EPOCH + after), engine.extract)
     assert not isinstance(decision, Placed)
     content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
     if decision.finding is not None:
@@ -107,15 +108,6 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         if decision.advice is not None:
             content["suggestion"] = finding_fields(decision.advice)
     return content
-
-
-def _explained(engine: Engine, key: PodKey, now: float) -> Decision:
-    """The advice looks at more devices than the decision, so it may need more evaluations."""
-    decision = engine.explain(key, now)
-    while engine.extract(0):
-        extract_all(engine)
-        decision = engine.explain(key, now)
-    return decision
 
 
 def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.inspection import offline
-from sharing_affinity.inspection.loading import extract_all
 from sharing_affinity.inspection.simulation import Simulation
 
 
@@ -29,7 +29,4 @@ def plan_all(simulation: Simulation) -> None:
     engine.work(now, lambda: "")
     for uid in engine.assumed():
         engine.forget(uid)
-    engine.plan(now)
-    while engine.extract(0):
-        extract_all(engine)
-        engine.plan(now)
+    final_answer(lambda: engine.plan(now), engine.extract)

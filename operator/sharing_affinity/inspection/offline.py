@@ -21,13 +21,11 @@ from sharing_affinity.engine import (
     NotServed,
     Placed,
     PodKey,
-    Reason,
-    Unplaced,
 )
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
 from sharing_affinity.inspection import controller_manager
 from sharing_affinity.inspection.loading import build as build
-from sharing_affinity.inspection.loading import extract_all
 from sharing_affinity.inspection.loading import load as load
 from sharing_affinity.inspection.simulation import JSON
 from sharing_affinity.inspection.simulation import Simulation as Simulation
@@ -77,19 +75,13 @@ def _settle(simulation: Simulation) -> None:
 def decide(engine: Engine, key: PodKey, after: float = 0.0) -> Decision:
     """Decide on a pod after all extractions, ``after`` seconds later. Share IDs and times are derived from
     claim UIDs."""
-    while True:
-        extract_all(engine)
-        decision = engine.decide(key, EPOCH + after, _no_uuid)
-        if not (isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING):
-            break
+    decision = final_answer(lambda: engine.decide(key, EPOCH + after, _no_uuid), engine.extract)
     return _derive_ids(decision) if isinstance(decision, Placed) else decision
 
 
 def claim_keys(engine: Engine, key: PodKey) -> tuple[RequestKeys, ...]:
     """What the pod's claims yield. Extractors run also for pools that no node in reach of the pod has."""
-    engine.claim_keys(key)
-    extract_all(engine)
-    return engine.claim_keys(key)
+    return final_answer(lambda: engine.claim_keys(key), engine.extract)
 
 
 def _derive_ids(placed: Placed) -> Placed:

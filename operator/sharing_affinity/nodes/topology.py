@@ -17,7 +17,7 @@ from sharing_affinity.api.affinity import Spread
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.nodes.census import MAX_TERMS, Census, Headcount, rules_of
-from sharing_affinity.nodes.domains import Topology
+from sharing_affinity.nodes.domains import HOSTNAME, Topology
 from sharing_affinity.nodes.selection import NOBODY, Namespaces, Selection, selected_by
 from sharing_affinity.nodes.usage import PodKey, Usage
 
@@ -189,6 +189,14 @@ def _census_around(pod: Pod, usage: Usage, nodes: Mapping[str, Node]) -> Census:
         if key != pod.key:
             census.pod_counted(usage.load(node).pods[key], node, 1)
     return census
+
+
+def looks_beyond_host(pod: Pod, neighbours: Neighbours) -> bool:
+    """Whether the zone of a node may matter for these constraints."""
+    keys = [rule.topology_key for rule, _ in neighbours.rules if rule.weight is None]
+    keys += [term.topology_key for term in (*pod.pod_affinity, *pod.pod_anti_affinity)]
+    keys += [spread.topology_key for spread in pod.spread]
+    return any(key != HOSTNAME for key in keys)
 
 
 def namespaces_around(pod: Pod) -> frozenset[str]:

@@ -360,7 +360,7 @@ def test_a_search_for_releases_is_short_if_thousands_of_pods_share_a_claim(
     w.turns()
     w.now += 30.0
     decisions = []
-    monkeypatch.setattr(w.engine._decider, "decide", lambda *asked: decisions.append(asked))
+    monkeypatch.setattr(w.engine._placer, "decide", lambda *asked: decisions.append(asked))
 
     assert reasons(w) == ["the pod's other claims cannot be allocated on that node"]
     assert not decisions

@@ -24,6 +24,7 @@ from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Trial
 from sharing_affinity.engine.reports.inventory import Inventory
+from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
 from sharing_affinity.locks import LockState
 
@@ -64,7 +65,7 @@ def replay(
         return Outlook(tuple(sorted(set(found))), complete=False)
     withheld = tuple(
         (status.name, pool, f"{state}: {message}")
-        for status in trial.driver_statuses(0.0)
+        for status in driver_statuses(trial.state, 0.0)
         if status.name in drivers
         for pool, state, message in status.withheld
     )
@@ -113,7 +114,7 @@ class _Replay:
     def _of_pod(self, pod: Pod) -> Iterator[Effect]:
         entries = [entry for entry in self._entries(pod) if self._uses_drivers(entry[1])]
         self.tried += bool(entries)
-        if entries and pod.scheduler not in self._trial.options.scheduler_names:
+        if entries and pod.scheduler not in self._trial.state.options.scheduler_names:
             yield Effect("pod", _named(pod), effects.other_scheduler(pod.scheduler))
         for entry, claim in entries:
             source = f"template {entry.template}" if entry.generated else f"claim {entry.claim}"
@@ -182,12 +183,13 @@ class _Replay:
 
     def _crowded(self, pods: Iterable[Pod]) -> Iterator[Effect]:
         trial = self._trial
-        for claim in self._claims.values():
-            if claim.allocation is not None:
-                trial.take("ResourceClaim", claim)
-        trial.finish()
+        trial.take(
+            "ResourceClaim", (claim for claim in self._claims.values() if claim.allocation is not None)
+        )
         displaced: set[tuple[str, str]] = set()
-        for pool in (pool for driver in self._drivers for pool in trial.driver_pools(driver)):
+        for pool in (
+            pool for driver in self._drivers for pool in trial.state.pool_cache.published_by(driver)
+        ):
             for device in pool.listed:
                 occupancy = trial.state.ledger.occupancy((*pool.id, device.name))
                 if occupancy.state is not LockState.UNRECONSTRUCTABLE:
@@ -201,7 +203,7 @@ class _Replay:
         moving = [p for p in pods if any((p.meta.namespace, e.claim) in displaced for e in p.claims)]
         displaced |= {(p.meta.namespace, e.claim) for p in moving for e in p.claims if e.generated}
         for key in displaced & trial.state.claims.keys():
-            trial.drop("ResourceClaim", self._claims[key])
+            trial.state.routes["ResourceClaim"].remove(key, 0.0)
         # Pods that only join locks come after those that may set them.
         for pod in sorted(moving, key=lambda pod: any(c.only_joins for _, c in self._entries(pod))):
             decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)

@@ -2,120 +2,102 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable
 from typing import Final
 
 from sharing_affinity.allocator import NodeError, Search, Solution
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.kubernetes_version import V1_38
-from sharing_affinity.engine.placement import filters, ordinary
+from sharing_affinity.engine.placement import ordinary
 from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.diagnosis import judge_node
+from sharing_affinity.engine.placement.fit import NO_PODS, NodeFit
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.locks import DeviceId
-from sharing_affinity.nodes import Demand, Load, Neighbours
-from sharing_affinity.nodes.fit import shortage
-from sharing_affinity.nodes.preemption import Victims, victims_of
+from sharing_affinity.nodes.population import Population
+from sharing_affinity.nodes.preemption import Victims
 
 MAX_STEPS: Final = 200_000
 """Maximum number of devices to try on one node."""
 MAX_ALL_STEPS: Final = 500_000
-"""Maximum number of devices to try in one decision."""
-_NO_PODS: Final = Load()
+_OWN_STEPS: Final = 2000
+"""Each node has these steps of its own. Longer searches share `MAX_ALL_STEPS`."""
+
+IsClosed = Callable[[DeviceId], object]
+"""Whether a device is kept for another pod."""
 
 
-class Attempt:
-    """The pod itself must not count on a node meanwhile."""
+class Attempt(NodeFit):
+    """By default, the plans of other pods say which devices are closed."""
 
-    def __init__(self, state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now: float) -> None:
-        self.state, self.reader, self.pod_claims, self.now = state, reader, pod_claims, now
-        self.pod = pod = pod_claims.pod
-        self.volumes = state.storage.of(pod)
-        self.neighbours = Neighbours(pod, state.usage, state.nodes, state.surroundings.census)
-        self._amounts = sorted(Demand(pod, state.extended).amounts.items())
-        self._has_history = filters.has_history(state, pod_claims)
+    def __init__(
+        self,
+        state: ClusterState,
+        reader: ClaimReader,
+        pod_claims: PodClaims,
+        now: float,
+        is_closed: IsClosed | None = None,
+        population: Population | None = None,
+    ) -> None:
+        super().__init__(state, pod := pod_claims.pod, pod_claims.allocated, population)
+        self.reader, self.pod_claims, self.now, self.is_closed = reader, pod_claims, now, is_closed
+        if is_closed is None and state.plans.by_device:
+            self.is_closed = lambda device: state.plans.keeping_out(pod, device, now)
+        self._has_history = bool(state.node_backoff.of(pod)) or any(
+            claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod.key)
+            for claim in pod_claims.ours
+        )
         self._steps = MAX_ALL_STEPS
         self.verdicts: dict[str, NodeVerdict] = {}
         self.retry: list[float] = []
         self.crowded: dict[str, Node] = {}
         """Nodes that failed only a check which depends on their pods."""
-        self.full: set[str] = set()
-        """Nodes that would have room for the pod if other pods left."""
-        self.looks_around = False
-        """Whether affinity or spreading kept the pod off a node."""
-        self.volumes_refused = False
         self.ordinary: dict[str, Solution] = {}
         """By node, what kube-scheduler would allocate for the pod's other claims."""
-        self.is_closed: Callable[[DeviceId], object] | None = None
-        """Whether a device is kept for another pod."""
-        if state.plans.by_device:
-            self.is_closed = lambda device: state.plans.keeping_out(pod, device, now)
+
+    def again(self, is_closed: IsClosed | None = None, population: Population | None = None) -> Attempt:
+        """A new attempt for the pod, in the state as it is now."""
+        return Attempt(self.state, self.reader, self.pod_claims, self.now, is_closed, population)
 
     def fits(self, node: Node) -> bool:
         """Whether the pod can run on a node now, devices aside."""
-        reason = filters.constraint(self.state, self.pod_claims, node)
-        if reason is None and self.volumes is not None:
-            reason = self.volumes.reason(node)
-            self.volumes_refused |= reason is not None
-        if reason is None and self._has_history:
-            reason, until = filters.time_constraint(self.state, self.pod_claims, node, self.now)
-            if until is not None:
-                self.retry.append(until)
+        reason = self.fixed(node) or (self._setback(node) if self._has_history else None)
         if reason is None:
-            reason = self._conflict(node, self.state.usage.load(node.meta.name))
+            reason = self.beside(node, self._usage.load(node.meta.name))
             if reason is None:
                 return True
-            if shortage(self.pod, self._amounts, node, _NO_PODS) is None:
+            if self.shortage(node, NO_PODS) is None:
                 self.crowded[node.name] = node
         self.verdicts[node.name] = NodeVerdict(node.name, reason)
         return False
 
-    def fits_without(self, node: Node, pods: Iterable[Pod]) -> bool:
-        """As :meth:`fits`, once these pods are gone."""
-        if not self.fits(node) and node.name not in self.crowded:
-            return False
-        load = self.state.usage.load(node.name)
-        here = [pod for pod in pods if pod.key in load.pods]
-        return self._conflict(node, load.without(pod.key for pod in here), here) is None
-
-    def _conflict(self, node: Node, load: Load, evicted: Collection[Pod] = ()) -> Finding | None:
-        if self.neighbours.matter and (reason := self.neighbours.reason(node, evicted)) is not None:
-            self.looks_around = True
-            return reason
-        reason = shortage(self.pod, self._amounts, node, load)
-        if reason is not None and shortage(self.pod, self._amounts, node, _NO_PODS) is None:
-            self.full.add(node.name)
-        if reason is None and self.volumes is not None:
-            reason = self.volumes.conflict(node, load)
-            self.volumes_refused |= reason is not None
-        return reason
+    def _setback(self, node: Node) -> Finding | None:
+        """Why the pod cannot use a node for a while."""
+        state, pod = self.state, self.pod
+        for claim in self.pod_claims.ours:
+            cleared = state.node_backoff.cleared.get(claim.meta.uid)
+            if cleared is not None and self.now < cleared.until and cleared.node != node.name:
+                self.retry.append(cleared.until)
+                return Cause.COOL_DOWN()
+            if state.tied_to(claim, pod.key) not in ("", node.name):
+                return Cause.SHARED_ELSEWHERE()
+        exclusion = state.node_backoff.of(pod).get(node.name)
+        if exclusion is None or self.now >= exclusion.until or node.name == pod.nominated_node:
+            return None
+        self.retry.append(exclusion.until)
+        return Cause.REFUSED_BEFORE()
 
     def victims(self, node: Node) -> Victims | None:
-        """The pods that kube-scheduler would evict on a node that does not fit. ``None``: it would not."""
-        usage = self.state.usage
-        if not self.pod.preempts or node.name not in self.crowded or not usage.has_below(self.pod.priority):
-            return None
-        budgets, version = self.state.surroundings.budgets, self.state.options.kubernetes_version
-        return victims_of(
-            self.pod,
-            usage.load(node.name),
-            lambda load, evicted: self._conflict(node, load, evicted) is None,
-            budgets.guarding if version >= V1_38 else budgets.of,  # before, an empty selector selects no pod
-            version,
-        )
+        return super().victims(node) if node.name in self.crowded else None
 
     def search(self, node: Node) -> Solution | None:
         """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`."""
-        state = self.state
+        state, steps = self.state, max(_OWN_STEPS, min(self._steps, MAX_STEPS))
         try:
-            if self._steps <= 0:
-                raise NodeError(Cause.NOT_SEARCHED())
-            if self.pod_claims.others:
+            if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
-            steps = min(self._steps, MAX_STEPS)
             problem = affinity_problem(
                 state, self.reader, self.pod_claims, node, self.now, steps, self.is_closed
             )
@@ -133,9 +115,13 @@ class Attempt:
         return solution
 
     def _search_ordinary(self, node: Node) -> None:
-        claims = self.pod_claims.others
+        others = self.pod_claims.others
+        claims = (*others, *ordinary.for_resources(self.state, self.pod, node))
         solution, rivals = ordinary.foresee(self.state, claims, node, MAX_STEPS)
         if solution is None:
             self.full |= rivals
-            raise NodeError(Cause.ORDINARY_CLAIMS(claims=", ".join(claim.meta.name for claim in claims)))
-        self.ordinary[node.name] = solution
+            names = ", ".join(claim.meta.name for claim in claims)
+            raise NodeError(
+                Cause.ORDINARY_CLAIMS(claims=names) if others else Cause.INSUFFICIENT(resource=names)
+            )
+        self.ordinary[node.name] = solution._replace(results=solution.results[: len(others)])

@@ -2,27 +2,39 @@
 
 kube-scheduler allocates the ordinary claims of a pod only after the operator has placed the pod. Until then,
 the devices that these claims need count as taken. They are searched for each time, because kube-scheduler may
-hand them out in another order.
+hand them out in another order. An extended resource that a DeviceClass maps is such a claim too, on each node
+where no device plugin offers it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from itertools import islice
 from typing import Final
 
 from sharing_affinity.allocator import NodeError, Problem, Search, Solution
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.api import Claim, Node, Pod
+from sharing_affinity.api.extended_resources import claim_for_resource
 from sharing_affinity.api.lenient import lenient_claim
 from sharing_affinity.engine.placement.candidates import ordinary_problem
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.locks import DeviceId, Hold
 
 _MAX_RIVALS: Final = 256
 _RIVAL_STEPS: Final = 1000
 """Limits for the pods that were placed earlier: their number, and the devices to try for each."""
+
+
+def for_resources(state: ClusterState, pod: Pod, node: Node) -> list[Claim]:
+    """The claims that stand for the extended resources of a pod on a node. Each has the resource's name."""
+    return [
+        claim_for_resource(pod.meta.uid, name, state.extended[name], pod.requests[name])
+        for name in sorted(pod.requests.keys() & state.extended.keys())
+        if not node.allocatable.get(name)
+    ]
 
 
 def foresee(
@@ -37,13 +49,12 @@ def foresee(
     if not is_network and (elsewhere := _sharing_nodes(state, claims) - {node.name}):
         return None, elsewhere
     rivals = set()
-    with ExitStack() as undo:
-        for pod, there in islice(_coming(state, None if is_network else node), _MAX_RIVALS):
-            for claim, results in _results(state, _open_claims(state, pod), there):
+    with WhatIf(state) as world:
+        for theirs, there in islice(_coming(state, None if is_network else node), _MAX_RIVALS):
+            for claim, results in _results(state, theirs, there):
                 if claim not in claims:
                     rivals.add(there.name)
-                    undo.callback(state.ledger.drop, claim.meta.uid)
-                    state.ledger.place(claim.meta.uid, tentative_holds(claim, results))
+                    world.hold(claim.meta.uid, tentative_holds(claim, results))
         return Search(problem, state.ledger).run() if rivals else solution, rivals
 
 
@@ -68,18 +79,32 @@ def _sharing_nodes(state: ClusterState, claims: Sequence[Claim]) -> set[str]:
     return {coming[key] for c in claims for key in coming.keys() & state.pods_of_claim.get(c.key, set())}
 
 
-def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[Pod, Node]]:
-    """Yield the placed pods with open claims on one node or on all, each with its node."""
+def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[tuple[Claim, ...], Node]]:
+    """Yield the open claims of each placed pod on one node or on all, with its node."""
     coming = state.usage.coming
     for key in sorted(coming if node is None else coming.keys() & state.usage.load(node.name).pods.keys()):
-        if coming[key] in state.nodes and _open_claims(state, state.pods[key]):
-            yield state.pods[key], state.nodes[coming[key]]
+        if (there := state.nodes.get(coming[key])) is not None:
+            pod, held = state.pods[key], state.ledger.devices_of
+            own = (c for c in state.claims_of(pod) if state.allocation_of(c) is None and not held(c.meta.uid))
+            implied = for_resources(state, pod, there)
+            if claims := (
+                *map(lenient_claim, own),
+                *(() if implied and _has_them(state, pod, there) else implied),
+            ):
+                yield claims, there
 
 
-def _open_claims(state: ClusterState, pod: Pod) -> tuple[Claim, ...]:
-    claims = state.claims_of(pod)
-    unheld = (c for c in claims if state.allocation_of(c) is None and not state.ledger.devices_of(c.meta.uid))
-    return tuple(map(lenient_claim, unheld))
+def _has_them(state: ClusterState, pod: Pod, node: Node) -> bool:
+    """Whether the claim for a pod's extended resources is allocated. The pod's spec does not name it."""
+    pools = (node_pool.pool.id for node_pool in state.pool_cache.node_pools(node))
+    holds = (
+        hold
+        for pool in pools
+        for uid in state.ledger.claims_in(pool)
+        for _, hold in state.ledger.holds_of(uid)
+    )
+    unnamed = {(hold.namespace, hold.claim) for hold in holds} - state.pods_of_claim.keys()
+    return any(state.claims[key].owner_pod == pod.meta.uid for key in unnamed if key in state.claims)
 
 
 def tentative_holds(claim: Claim, results: Sequence[Chosen]) -> Iterator[tuple[DeviceId, Hold]]:

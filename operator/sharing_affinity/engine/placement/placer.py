@@ -16,8 +16,10 @@ A decision changes no state but the queues of evaluations.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import replace
-from typing import Final
+from math import inf
+from typing import Final, TypeVar
 
 from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.result import allocation
@@ -26,13 +28,15 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
-from sharing_affinity.engine.placement import bind_order, filters, hand_over, node_choice, refusal
+from sharing_affinity.engine.placement import bind_order, hand_over, node_choice, refusal
 from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import (
     ClaimWrite,
     Decision,
@@ -46,6 +50,7 @@ from sharing_affinity.engine.types import (
 from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied
 from sharing_affinity.pools import Pool
 
+T = TypeVar("T")
 REPAIR_DELAY: Final = 5.0
 """Seconds until a claim of a bound pod gets a new allocation. The end of the pod may be observed later than
 that of its allocation."""
@@ -82,20 +87,27 @@ class Placer:
             pod_claims = self.reader.open(key)
             if not isinstance(pod_claims, PodClaims):
                 return pod_claims
-            node = self._state.usage.drop(key)  # the pod is not its own neighbour
-            try:
+            with WhatIf(self._state) as world:
+                world.count(pod_claims.pod, "")  # the pod is not its own neighbour
                 return self._decide(pod_claims, now, new_uuid, detail)
-            finally:
-                self._state.usage.assign(pod_claims.pod, node)
         except NotReady as pending:
             return Unplaced(Reason.EXTRACTION_PENDING, hints=frozenset({pending.hint}))
         except TooManySignatures:
             return Unplaced(Reason.UNSUPPORTED, Cause.TOO_MANY_SELECTORS())
 
+    def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T]) -> T | None:
+        """Call ``work`` if a pod waits for the operator, and its keys have no error. Raises `NotReady`."""
+        with suppress(Abort, TooManySignatures), WhatIf(self._state) as world:
+            pod_claims = self.reader.open(key)
+            if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
+                world.count(pod_claims.pod, "")
+                return work(Attempt(self._state, self.reader, pod_claims, now))
+        return None
+
     def _decide(
         self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int
     ) -> Decision:
-        problem = self.extraction_problem(pod_claims)
+        problem = self._extraction_problem(pod_claims)
         if any(map(self._state.is_unsettled, pod_claims.ours)):
             # The keys are extracted already, so the pod is not delayed further once the write is settled.
             return NotServed(Reason.WAITING, Cause.UNSETTLED())
@@ -112,7 +124,7 @@ class Placer:
 
     # --- affinity keys --------------------------------------------------------------------------------------
 
-    def extraction_problem(self, pod_claims: PodClaims) -> Unplaced | None:
+    def _extraction_problem(self, pod_claims: PodClaims) -> Unplaced | None:
         """Find an error in an extractor or a claim. Raises :class:`NotReady` if keys are not extracted
         yet."""
         found: list[tuple[Pool, Alternative, SliceError | ClaimError]] = []
@@ -141,9 +153,8 @@ class Placer:
             first or found, key=lambda f: (f[0].id, pod_claims.ours[f[1].claim].key, str(f[2]))
         )
         # The pod may lose access to the nodes of the failing pool.
-        may_help = frozenset(
-            {hints.NODES, hints.VOLUMES} if self._state.storage.of(pod_claims.pod) else {hints.NODES}
-        )
+        has_volumes = self._state.population.volumes(pod_claims.pod)
+        may_help = frozenset({hints.NODES, hints.VOLUMES} if has_volumes else {hints.NODES})
         return replace(_author_error(pool, pod_claims.ours[alternative.claim], outcome), hints=may_help)
 
     def _works_elsewhere(self, pod_claims: PodClaims, failing: Alternative) -> bool:
@@ -163,29 +174,32 @@ class Placer:
     def _witness(self, pod_claims: PodClaims, pools: Iterable[tuple[str, str]]) -> Pool | None:
         """One of these pools on a node that the pod can use."""
         state = self._state
-        volumes = state.storage.of(pod_claims.pod)
+        fit = NodeFit(state, pod_claims.pod, pod_claims.allocated)
         for pool_id in sorted(pools):
             pool = state.pools[pool_id]
             names = {m.node_name for m in pool.members}
             nodes = (state.nodes[n] for n in sorted(names) if n in state.nodes) if "" not in names else None
             for node in nodes if nodes is not None else state.nodes.values():
                 here = any(np.pool.id == pool_id for np in state.pool_cache.node_pools(node))
-                if here and not filters.constraint(self._state, pod_claims, node, volumes):
+                if here and not fit.fixed(node):
                     return pool
         return None
 
     def misfit(self, key: PodKey) -> Finding | None:
-        """Why a pod cannot run on the node that its claims select."""
-        node = self._state.nodes.get(self._state.pinned_if_whole(key))
-        if node is None:
+        """See :meth:`Engine.misfit`."""
+        state = self._state
+        if (node := state.nodes.get(state.pinned_if_whole(key))) is None:
             return None
-        pod = self._state.pods[key]
-        return filters.constraint(self._state, PodClaims(pod), node, self._state.storage.of(pod))
+        with WhatIf(state) as world:
+            world.count(pod := state.pods[key], "")
+            attempt = Attempt(state, self.reader, PodClaims(pod, allocated=tuple(state.claims_of(pod))), inf)
+            found = (attempt.fits(node) or attempt.victims(node)) and attempt.search(node)
+            return None if found else attempt.verdicts[node.name].reason
 
     # --- placing --------------------------------------------------------------------------------------------
 
     def _place(self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int) -> Decision:
-        state, attempt = self._state, self._attempt(pod_claims, now)
+        state, attempt = self._state, Attempt(self._state, self.reader, pod_claims, now)
         if pod_claims.pod.node_name:
             return self._repair(attempt, new_uuid)
         if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
@@ -208,13 +222,8 @@ class Placer:
             return waiting
         placed = self.placement(pod_claims, winner.solution, winner.node, now, new_uuid)
         if state.options.ranked:
-            placed = replace(
-                placed, ranking=node_choice.ranking(self._attempt(pod_claims, now), choice, winner)
-            )
+            placed = replace(placed, ranking=node_choice.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
-
-    def _attempt(self, pod_claims: PodClaims, now: float) -> Attempt:
-        return Attempt(self._state, self.reader, pod_claims, now)
 
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
         """A claim of a bound pod lost its allocation: allocate on the node of the pod."""

@@ -29,7 +29,7 @@ from sharing_affinity.extraction import (
     Withheld,
     in_scope_configs,
 )
-from sharing_affinity.nodes import label_names
+from sharing_affinity.nodes import label_names, static_reason
 from sharing_affinity.pools import Pool
 
 _ANY: Final = RequestSpec("", (), "ExactCount", 1, False, (), {})
@@ -124,7 +124,7 @@ class ClaimReader:
         pod_claims = PodClaims(pod, allocated=tuple(c for c in claims if state.allocation_of(c) is not None))
         problem = self._sort_claims(pod_claims, open_claims)
         if problem is not None or pod_claims.ours:
-            unserved = self._unserved(pod_claims)
+            unserved = self._unserved(pod_claims) or (None if pod.node_name else self._extended_problem(pod))
             if unserved is not None:
                 return NotServed(Reason.UNSUPPORTED, unserved)
             if pod.group and self._lacks_group(pod):
@@ -223,12 +223,15 @@ class ClaimReader:
                         yield signature(device_class, spec)
 
     def _extended_problem(self, pod: Pod) -> Finding | None:
-        """Find an extended resource that stands for devices of affinity pools."""
+        """Find an extended resource that only devices of affinity pools offer to the pod."""
         state = self._state
         for name in sorted(state.extended.keys() & pod.requests.keys()):
             device_class = state.classes[state.extended[name]]
             matches = state.device_index.matches(device_class, _ANY)
-            if matches.affinity and not matches.stock:
+            plugins = (
+                n for n in state.nodes.values() if n.allocatable.get(name) and not static_reason(pod, n)
+            )
+            if matches.affinity and not matches.stock and not any(plugins):
                 return Cause.EXTENDED_RESOURCE(resource=name, device_class=device_class.meta.name)
         return None
 

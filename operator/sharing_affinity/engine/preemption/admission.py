@@ -16,18 +16,17 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Final, TypeVar
 
-from sharing_affinity.allocator import Abort, Solution
+from sharing_affinity.allocator import Solution
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.plans import StoredPlan
-from sharing_affinity.engine.placement import filters
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import PodClaims, likeness
+from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.holders import Allowance
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.plans import Plan, rank
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey
 from sharing_affinity.locks import DeviceId
@@ -88,20 +87,14 @@ class Admission:
         )
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T]) -> T | None:
-        """Call ``work`` if the pod waits for the operator. Raises `NotReady`."""
-        try:
-            pod_claims = self._placer.reader.open(key)
-            if not isinstance(pod_claims, PodClaims) or self._placer.extraction_problem(pod_claims):
-                return None
-            if self._state.holders.unextracted or any(map(self._state.is_unsettled, pod_claims.ours)):
+        """As `Placer.attempt`, once all holders are known. Raises `NotReady`."""
+
+        def checked(attempt: Attempt) -> T:
+            if self._state.holders.unextracted or any(map(self._state.is_unsettled, attempt.pod_claims.ours)):
                 raise NotReady(())
-            node = self._state.usage.drop(key)  # the pod is not its own neighbour
-            try:
-                return work(Attempt(self._state, self._placer.reader, pod_claims, now))
-            finally:
-                self._state.usage.assign(pod_claims.pod, node)
-        except (Abort, TooManySignatures):
-            return None
+            return work(attempt)
+
+        return self._placer.attempt(key, now, checked)
 
     def step(self, now: float) -> Changes | None:
         """Plan for the next pod. None: evaluations have to be made first."""
@@ -187,7 +180,7 @@ class Admission:
                 yield plan
             elif plan.locks and plan.locks >= planner.locks and rank(plan.waiter) < rank(pod):
                 node = state.nodes.get(plan.content.node)
-                if node and filters.constraint(state, attempt.pod_claims, node, attempt.volumes) is None:
+                if node and attempt.fixed(node) is None:
                     yield plan
 
     def _has_share(self, attempt: Attempt) -> bool:

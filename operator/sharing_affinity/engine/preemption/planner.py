@@ -1,7 +1,6 @@
 """Finds the devices that a refused pod would get without their holders.
 
-Every candidate is tried with the filters and the device search of a real decision, so the pod fits once the
-holders are gone. A search changes nothing.
+Every candidate is played out (:mod:`outcome`), so the pod fits once the holders are gone.
 
 * To close: the devices that will be free soonest. Holders that end by themselves count less than servers.
 * To evict: the victims with the least harm, ranked as kube-scheduler ranks them. Budgets are never exceeded.
@@ -20,7 +19,8 @@ from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
-from sharing_affinity.engine.preemption.holders import Allowance, Holder, claims_of, holders_of
+from sharing_affinity.engine.preemption.holders import Allowance, Holder, holders_of
+from sharing_affinity.engine.preemption.outcome import carried_out, devices_of, without
 from sharing_affinity.engine.state.plans import Plan
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
@@ -38,37 +38,13 @@ Cost = tuple[float, ...]
 
 
 class Option(NamedTuple):
-    """The devices that the waiter gets on a node, and the pods to evict for it."""
+    """A plan (:mod:`outcome`), and what the waiter gets by it."""
 
     cost: Cost
     node: str
+    devices: tuple[DeviceId, ...]
     solution: Solution
-    victims: tuple[Pod, ...] = ()
-
-    @property
-    def devices(self) -> tuple[DeviceId, ...]:
-        return devices_of(self.solution)
-
-
-def devices_of(solution: Solution) -> tuple[DeviceId, ...]:
-    return tuple(
-        sorted({c.candidate.id for claim in solution.results for c in claim if not c.leaf.spec.admin})
-    )
-
-
-def without(
-    attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
-) -> Solution | None:
-    """Place a pod on a node as if holders and victims were gone. Raises `Abort`."""
-    state, own = attempt.state, attempt.pod.key
-    gone = [holder for holder in holders if all(pod.key != own for pod in holder.pods)]
-    pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
-    if not attempt.fits_without(node, pods.values()):
-        return None
-    with state.ledger.without(
-        {*(holder.claim.meta.uid for holder in gone), *claims_of(state, pods.values())}
-    ):
-        return attempt.search(node)
+    victims: tuple[Pod, ...]
 
 
 class Planner:
@@ -78,10 +54,9 @@ class Planner:
     def __init__(
         self, attempt: Attempt, rests: Callable[[DeviceId, bool], bool], offset: int, nodes: int
     ) -> None:
-        self._attempt, self._state, self._pod = attempt, attempt.state, attempt.pod
+        self._attempt, self._state, self._pod = attempt.again(self._is_taken), attempt.state, attempt.pod
         self._rests, self._offset, self._compared = rests, offset, nodes
         self._searches = 0
-        attempt.is_closed = self._is_taken
         self.locks = frozenset(self._locks())
         """The drivers and keys that the pod's requests have."""
 
@@ -107,6 +82,23 @@ class Planner:
     def _try(self, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()) -> Solution | None:
         self._searches += 1
         return without(self._attempt, node, holders, victims)
+
+    def _option(
+        self, node: Node, emptied: Sequence[DeviceId], found: Solution, victims: Collection[Pod] = ()
+    ) -> Option | None:
+        """The smallest plan that a search has shown. The last of the ``emptied`` devices is spared first."""
+        uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found)}
+        solution = carried_out(self._attempt, node, devices, uids)
+        for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
+            if len(devices) > 1 and (smaller := carried_out(self._attempt, node, devices - {device}, uids)):
+                devices, solution = devices - {device}, smaller
+        left = [
+            pod for holder in holders_of(self._state, devices) for pod in holder.pods if pod.meta.uid in uids
+        ]
+        hit = ranked({pod.key: pod for pod in left}.values()).pods
+        if solution is None or any(self._rests(device, bool(hit)) for device in devices):
+            return None
+        return Option((), node.name, tuple(sorted(devices)), solution, hit)
 
     def _best(
         self, on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None]
@@ -158,14 +150,13 @@ class Planner:
         }
         if not costs or min(costs.values()) >= bound or not self._needs_help(node):
             return None
-        gone: list[Holder] = []
+        emptied: list[DeviceId] = []
         for device in sorted(costs, key=costs.__getitem__):
-            gone += held[device]
-            if (solution := self._try(node, gone)) is not None:
-                devices = devices_of(solution)
-                cost = (self._robs(devices), *_wait(holders_of(self._state, devices)))
-                resting = any(self._rests(device, False) for device in devices)
-                return Option(cost, node.name, solution) if cost < bound and not resting else None
+            emptied.append(device)
+            solution = self._try(node, (holder for one in emptied for holder in held[one]))
+            if solution is not None and (option := self._option(node, emptied, solution)) is not None:
+                cost = (self._robs(option.devices), *_wait(holders_of(self._state, option.devices)))
+                return option._replace(cost=cost) if cost < bound else None
         return None
 
     # --- evicting ---
@@ -182,7 +173,6 @@ class Planner:
         needs_help: bool | None = None
         usable = [device for device in held if self._may_yield(device, held[device])]
         for devices in self._sets(usable):
-            holders = [holder for device in devices for holder in held[device]]
             # A device with other keys loses all its holders, so no search can do better than this.
             certain = [h for device in devices if not self._has_own_keys(device) for h in held[device]]
             if len(devices) == 1 and self._cost(devices, self._victims(certain)) >= bound:
@@ -190,7 +180,7 @@ class Planner:
             needs_help = self._needs_help(node) if needs_help is None else needs_help
             if not needs_help:
                 return None
-            found = self._fewest(node, holders, bound, allowance)
+            found = self._fewest(node, {device: held[device] for device in devices}, bound, allowance)
             best, bound = (found, found.cost) if found is not None else (best, bound)
         return best
 
@@ -223,18 +213,20 @@ class Planner:
     def _cost(self, devices: Iterable[DeviceId], victims: Collection[Pod]) -> Cost:
         return (self._robs(devices), *((1, *ranked(victims).harm) if victims else (0,)))
 
-    def _fewest(self, node: Node, holders: list[Holder], bound: Cost, allowance: Allowance) -> Option | None:
+    def _fewest(
+        self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost, allowance: Allowance
+    ) -> Option | None:
         """The least harmful victims among these holders, if their cost is below ``bound``."""
+        holders = list(chain.from_iterable(held.values()))
         ending, able = [holder for holder in holders if holder.ending], self._victims(holders)
         best: Option | None = None
         for victims in self._subsets(node, ending, able, allowance):
             if self._cost((), victims) >= bound or not allowance.covers(victims):
                 continue
-            if (solution := self._try(node, ending, victims)) is not None:
-                devices = devices_of(solution)
-                rests = any(self._rests(device, bool(victims)) for device in devices)
-                if (cost := self._cost(devices, victims)) < bound and not rests:
-                    best, bound = Option(cost, node.name, solution, ranked(victims).pods), cost
+            solution = self._try(node, ending, victims)
+            option = solution and self._option(node, list(held), solution, victims)
+            if option and (cost := self._cost(option.devices, option.victims)) < bound:
+                best, bound = option._replace(cost=cost), cost
             if self._searches >= SEARCHES:
                 break
         return best

@@ -23,7 +23,7 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.admission import Admission, shared_locks
 from sharing_affinity.engine.preemption.holders import Allowance, holders_of, live_victims
-from sharing_affinity.engine.preemption.planner import devices_of, without
+from sharing_affinity.engine.preemption.outcome import carried_out, devices_of
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.plans import Plan, device_names
@@ -141,19 +141,22 @@ class Supervisor:
         return None
 
     def _fits(self, plan: Plan, attempt: Attempt) -> bool:
-        state, content = self._state, plan.content
-        node, gone = state.nodes.get(content.node), holders_of(state, content.devices, content.victims)
-        if content.victims:
-            victims = {pod.key for pod in live_victims(state, plan)}
-            hit = [holder for holder in gone if any(pod.key in victims for pod in holder.pods)]
-            if not all(holder.victim_for(attempt.pod) for holder in hit):
-                return False
-            gone = hit + [holder for holder in gone if holder.ending]
-        attempt.is_closed = lambda device: device not in content.devices
-        solution = without(attempt, node, gone) if node is not None and not attempt.pod.group else None
-        if solution is None or devices_of(solution) != content.devices:
+        node, devices, victims = (
+            self._state.nodes.get(plan.content.node),
+            {*plan.content.devices},
+            plan.content.victims,
+        )
+        if (
+            node is None
+            or attempt.pod.group
+            or not (solution := carried_out(attempt, node, devices, victims))
+        ):
             return False
-        plan.like, plan.locks = likeness(state, attempt.pod.key), shared_locks(solution)
+        # A plan that this leader did not make has to need each device that its waiter does not get.
+        doubtful = devices - devices_of(solution) if plan.like is None else ()
+        if any(carried_out(attempt, node, devices - {device}, victims) for device in doubtful):
+            return False
+        plan.like, plan.locks = likeness(self._state, attempt.pod.key), shared_locks(solution)
         return True
 
     def _may_start(self, plan: Plan, victims: list[Pod]) -> bool:

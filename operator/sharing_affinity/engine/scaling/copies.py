@@ -8,15 +8,15 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.scaling.constraints import Required, one_of
-from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, looks_beyond_host
 from sharing_affinity.engine.scaling.offers import Lock, Offers
-from sharing_affinity.engine.scaling.sample_devices import SampleDevices
-from sharing_affinity.engine.scaling.samples import Sample, renamed
+from sharing_affinity.engine.scaling.sample_devices import DeviceSearch, SampleDevices
+from sharing_affinity.engine.scaling.samples import Sample
 from sharing_affinity.locks import DeviceId, Hold, Ledger
-from sharing_affinity.nodes import Load, Neighbours
 from sharing_affinity.nodes.domains import ZONE
-from sharing_affinity.nodes.fit import shortage
+from sharing_affinity.nodes.population import Population
+from sharing_affinity.nodes.topology import looks_beyond_host
 
 _MISSES: Final = 8
 """A copy counts as full after it has refused this many kinds of pods. So the work is linear in the pods."""
@@ -30,7 +30,6 @@ class Copy:
     node: Node
     required: Required
     driver: str
-    load: Load
     ledger: Ledger
     pods: list[Pod] = field(default_factory=list)
     requests: Counter[str] = field(default_factory=Counter)
@@ -39,8 +38,8 @@ class Copy:
 class Copies:
     """The copies of one group."""
 
-    def __init__(self, name: str, sample_devices: SampleDevices, neighbourhood: Neighbourhood) -> None:
-        self._name, self._sample_devices, self._neighbourhood = name, sample_devices, neighbourhood
+    def __init__(self, name: str, sample_devices: SampleDevices, population: Population) -> None:
+        self._name, self._sample_devices, self._population = name, sample_devices, population
         self.all: list[Copy] = []
         self._locked: dict[Lock, dict[Copy, int]] = {}
         self._clean: dict[Copy, int] = {}
@@ -58,41 +57,39 @@ class Copies:
                         if copies[copy] >= _MISSES:
                             del copies[copy]
 
-    def add(self, pod: Pod, offers: Offers, copy: Copy, *, with_devices: bool = True) -> bool:
-        """Put a pod on a copy if it fits there."""
-        if shortage(pod, offers.amounts, copy.node, copy.load) is not None:
+    def add(self, pod: Pod, offers: Offers, copy: Copy, search: DeviceSearch | None = None) -> bool:
+        """Put a pod on a copy if it fits there. ``search`` replaces that of the offer."""
+        fit, offer = offers.fit_of(pod, self._population), offers.by_sample[copy.sample]
+        if fit.reason(copy.node) or not _zone(fit, copy.node) <= copy.required:
             return False
-        neighbours = self._neighbourhood.around(pod)
-        if neighbours is not None and (
-            neighbours.reason(copy.node) or not _zone(pod, neighbours, copy.node) <= copy.required
-        ):
-            return False
-        holds = offers.by_sample[copy.sample].search.run(copy.ledger) if with_devices else []
-        if holds is not None:
-            self._put(pod, offers, copy, holds)
+        if (holds := (search or offer.search).run(copy.ledger)) is not None:
+            copy.required |= offer.required
+            self._put(pod, fit, copy, holds)
         return holds is not None
 
     def open(self, pod: Pod, offers: Offers) -> Copy | None:
-        """Put a pod on a new copy of the smallest sample that its neighbours allow."""
-        neighbours = self._neighbourhood.around(pod)
+        """Put a pod on a new copy of the smallest sample that it fits on."""
+        population = self._population
         for sample, offer in offers.by_sample.items():
-            if neighbours is None or neighbours.reason(sample.node) is None:
-                node = renamed(sample.node, f"new node {len(self.all)} of {self._name}")
-                required = offer.required | _zone(pod, neighbours, node)
+            node, overhead = sample.copy(f"new node {len(self.all)} of {self._name}")
+            population.add_node(node, overhead)
+            population.attach(node, sample.csi_node)
+            if (fit := offers.fit_of(pod, population)).reason(node) is None:
                 ledger = self._sample_devices.ledger(sample.equipment)
-                copy = Copy(sample, node, required, offer.holds[0][0][0], sample.load(), ledger)
+                copy = Copy(sample, node, offer.required | _zone(fit, node), offer.holds[0][0][0], ledger)
                 self.all.append(copy)
                 self._clean[copy] = 0
-                self._put(pod, offers, copy, offer.holds)
+                self._put(pod, fit, copy, offer.holds)
                 return copy
+            population.remove_node(node)
         return None
 
-    def _put(self, pod: Pod, offers: Offers, copy: Copy, holds: list[tuple[DeviceId, Hold]]) -> None:
+    def _put(self, pod: Pod, fit: NodeFit, copy: Copy, holds: list[tuple[DeviceId, Hold]]) -> None:
         copy.pods.append(pod)
-        copy.load.add(pod)
-        copy.requests.update(dict(offers.amounts))
+        for name, amount in fit.amounts(copy.node):
+            copy.requests[name] += amount
         copy.ledger.place(str(len(copy.pods)), holds)
-        self._neighbourhood.count(pod, copy.node)
+        self._population.usage.assign(pod, copy.node.name)
         for device, hold in holds:
             if hold.share_id:
                 self._locked.setdefault((device[0], hold.keys or ()), {}).setdefault(copy, 0)
@@ -100,8 +97,7 @@ class Copies:
             self._clean.pop(copy, None)
 
 
-def _zone(pod: Pod, neighbours: Neighbours | None, node: Node) -> Required:
+def _zone(fit: NodeFit, node: Node) -> Required:
     """Require the zone of a copy if the neighbours of a pod make it matter."""
-    if neighbours is None or ZONE not in node.labels or not looks_beyond_host(pod, neighbours):
-        return frozenset()
-    return one_of(ZONE, [node.labels[ZONE]])
+    matters = fit.neighbours.matter and ZONE in node.labels and looks_beyond_host(fit.pod, fit.neighbours)
+    return one_of(ZONE, [node.labels[ZONE]]) if matters else frozenset()

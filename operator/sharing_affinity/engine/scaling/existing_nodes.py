@@ -6,80 +6,66 @@ device is too young. The planned pods of a node count in the real state only whi
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
-from typing import NamedTuple
+from collections.abc import Hashable, Iterable
+from functools import partial
 
-from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.scaling.waiting import first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.locks import DeviceId, Hold
-
-
-class _Planned(NamedTuple):
-    pod: Pod
-    holds: list[tuple[DeviceId, Hold]]
+from sharing_affinity.nodes.population import Population
 
 
 class ExistingNodes:
-    def __init__(self, state: ClusterState, placer: Placer, now: float) -> None:
-        self._state, self._placer = state, placer
+    def __init__(self, state: ClusterState, placer: Placer, population: Population, now: float) -> None:
+        self._state, self._placer, self._population = state, placer, population
         self._soon = now + max(state.options.cool_down, state.options.fence_settle)
-        self.planned: dict[str, list[_Planned]] = {}
+        self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
         self._unfit: dict[Hashable, set[str]] = {}
         """The nodes that failed the filters, by what these filters read of a pod."""
 
-    def nodes_for(self, pods: Iterable[Pod]) -> list[str]:
+    def nodes_for(self, pods: Iterable[Pod]) -> list[str] | None:
         """The nodes with a device that may have room for equal pods, the best last. Raises `NotReady`."""
-        pod_claims = self._open(first_waiting(self._state, pods))
-        if pod_claims is None:
-            return []
-        unfit = self._unfit.get(_filtered_by(pod_claims.pod), ())
-        choice = choose(self._state, self._placer.reader, pod_claims)
+        pod = first_waiting(self._state, pods)
+        return self._placer.attempt(pod.key, self._soon, self._choose) if pod is not None else None
+
+    def _choose(self, attempt: Attempt) -> list[str]:
+        unfit = self._unfit.get(_filtered_by(attempt.pod), ())
+        choice = choose(self._state, attempt.reader, attempt.pod_claims)
         return [name for name, _ in choice.tiers(pack=True) if name not in unfit][::-1]
 
     def place(self, pod: Pod, name: str) -> bool:
         """Plan a pod on a node if it fits there. Raises `NotReady`."""
-        node, pod_claims = self._state.nodes.get(name), self._open(pod)
-        if node is None or pod_claims is None:
-            return False
-        with self._with_planned(node), suppress(Abort):
-            attempt = Attempt(self._state, self._placer.reader, pod_claims, self._soon)
+        node = self._state.nodes.get(name)
+        return node is not None and bool(
+            self._placer.attempt(pod.key, self._soon, partial(self._place, node))
+        )
+
+    def _place(self, node: Node, attempt: Attempt) -> bool:
+        pod, pod_claims = attempt.pod, attempt.pod_claims
+        concerned = self._population.concerns(pod)
+        with WhatIf(self._state) as world:
+            for earlier, holds in self.planned.get(node.name, ()):
+                if still_waits(self._state, earlier):
+                    world.count(earlier, node.name)
+                    world.hold(f"planned/{earlier.meta.uid}", holds)
+            attempt = attempt.again(population=self._population) if concerned else attempt
             if not attempt.fits(node):
-                if not (
-                    attempt.neighbours.matter or attempt.volumes or attempt.retry or pod_claims.allocated
-                ):
-                    self._unfit.setdefault(_filtered_by(pod), set()).add(name)
-            elif (solution := attempt.search(node)) is not None:
-                results = zip(pod_claims.ours, solution.results, strict=True)
-                holds = [hold for claim, chosen in results for hold in tentative_holds(claim, chosen)]
-                self.planned.setdefault(name, []).append(_Planned(pod, holds))
-                return True
-        return False
-
-    def _open(self, pod: Pod | None) -> PodClaims | None:
-        pod_claims = self._placer.reader.open(pod.key) if pod is not None else None
-        if not isinstance(pod_claims, PodClaims) or self._placer.extraction_problem(pod_claims):
-            return None
-        return pod_claims
-
-    @contextmanager
-    def _with_planned(self, node: Node) -> Iterator[None]:
-        state = self._state
-        with ExitStack() as undo:
-            for pod, holds in self.planned.get(node.name, ()):
-                if still_waits(state, pod):
-                    undo.callback(state.usage.drop, pod.key)
-                    state.usage.assign(pod, node.name)
-                    undo.callback(state.ledger.drop, tag := f"planned/{pod.meta.uid}")
-                    state.ledger.place(tag, holds)
-            yield
+                if not (concerned or attempt.retry or pod_claims.allocated):
+                    self._unfit.setdefault(_filtered_by(pod), set()).add(node.name)
+                return False
+            if (solution := attempt.search(node)) is None:
+                return False
+        results = zip(pod_claims.ours, solution.results, strict=True)
+        holds = [hold for claim, chosen in results for hold in tentative_holds(claim, chosen)]
+        self.planned.setdefault(node.name, []).append((pod, holds))
+        self._population.usage.assign(pod, node.name)
+        return True
 
 
 def _filtered_by(pod: Pod) -> Hashable:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.engine.placement import filters
+from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.scaling import remote
 from sharing_affinity.engine.scaling.constraints import (
@@ -24,9 +24,8 @@ from sharing_affinity.engine.scaling.samples import INSTANCE_TYPE, Sample, Sampl
 from sharing_affinity.engine.scaling.waiting import first_waiting
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
-from sharing_affinity.nodes import Demand
 from sharing_affinity.nodes.domains import ZONE
-from sharing_affinity.nodes.fit import shortage
+from sharing_affinity.nodes.population import Population
 
 Lock = tuple[str, KeyMap]
 """A driver and the values of its keys."""
@@ -47,7 +46,7 @@ class Offers:
 
     group: NodeGroup
     constraints: Constraints
-    amounts: list[tuple[str, int]]
+    fit: NodeFit
     by_sample: dict[Sample, Offer] = field(default_factory=dict)
     unseen: bool = False
     """No sample meets the constraints, or the pod needs no device of its node."""
@@ -56,30 +55,39 @@ class Offers:
     unmatched: bool = False
     """No sample has a matching device for each request."""
 
+    def fit_of(self, pod: Pod, population: Population) -> NodeFit:
+        """The filters of one of the equal pods, as the population is now."""
+        state = self.fit.state
+        return NodeFit(state, pod, state.claims_of(pod), population) if population.concerns(pod) else self.fit
+
     def locks(self) -> dict[Lock, None]:
         holds = (held for offer in self.by_sample.values() for held in offer.holds)
         return {(device[0], hold.keys or ()): None for device, hold in holds}
 
 
 def find_offers(
-    state: ClusterState, sample_devices: SampleDevices, samples: Samples, pods: Iterable[Pod]
+    state: ClusterState,
+    population: Population,
+    sample_devices: SampleDevices,
+    samples: Samples,
+    pods: Iterable[Pod],
 ) -> Offers | None:
     """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
     if (pod := first_waiting(state, pods)) is None:
         return None
-    group, volumes, claims = samples.group, state.storage.of(pod), state.claims_of(pod)
+    group, claims = samples.group, state.claims_of(pod)
+    fit = NodeFit(state, pod, claims, population)
     open_claims = [claim for claim in claims if state.allocation_of(claim) is None]
     allocations = filter(None, map(state.allocation_of, claims))
     pinned = any(held.node for held in allocations) or any(state.tied_to(c, pod.key) for c in open_claims)
-    if pinned or not open_claims or (volumes is not None and volumes.problem):
+    if pinned or not open_claims or (fit.volumes is not None and fit.volumes.problem):
         return None
     if not ClaimReader(state).would_serve(pod, open_claims):
         return None
-    constraints = constraints_of(pod, volumes.affinities() if volumes else (), group.node_selector)
+    constraints = constraints_of(pod, fit.volumes.affinities() if fit.volumes else (), group.node_selector)
     if not constraints:
         return None
-    offers = Offers(group, constraints, sorted(Demand(pod, state.extended).amounts.items()))
-    candidates = samples.matching(constraints)
+    offers, candidates = Offers(group, constraints, fit), samples.matching(constraints)
     far = [claim for claim in open_claims if remote.is_remote(state, claim)]
     if far and not remote.has_room(
         state, pod, far, candidates[0].node if candidates else blank(group.node_selector)
@@ -91,21 +99,16 @@ def find_offers(
         return offers
     for sample in candidates:
         sample_devices.load(sample)
+        population.attach(sample.node, sample.csi_node)
     if (pod_claims := sample_devices.read(pod, near)) is None:
         return None
-    pod_claims.allocated = tuple(claim for claim in claims if claim not in open_claims)
-    _try_samples(state, sample_devices, pod_claims, candidates, offers)
+    _try_samples(sample_devices, pod_claims, candidates, offers)
     return offers
 
 
 def _try_samples(
-    state: ClusterState,
-    sample_devices: SampleDevices,
-    pod_claims: PodClaims,
-    candidates: Sequence[Sample],
-    offers: Offers,
+    sample_devices: SampleDevices, pod_claims: PodClaims, candidates: Sequence[Sample], offers: Offers
 ) -> None:
-    pod, volumes = pod_claims.pod, state.storage.of(pod_claims.pod)
     searches = {
         e: sample_devices.search(pod_claims, e) for e in dict.fromkeys(s.equipment for s in candidates)
     }
@@ -114,11 +117,9 @@ def _try_samples(
     refusing = []
     for sample in candidates:
         search, holds = searches[sample.equipment], alone[sample.equipment]
-        reason = filters.constraint(state, pod_claims, sample.node, volumes)
-        # A copy has no CSINode.
-        if search is None or not holds or (reason is not None and reason.cause is not Cause.NO_CSI_DRIVER):
+        if search is None or not holds or offers.fit.fixed(sample.node):
             refusing.append(sample)
-        elif (short := shortage(pod, offers.amounts, sample.node, sample.load())) is None:
+        elif (short := offers.fit.shortage(sample.node, sample.load())) is None:
             required = first_met(sample.node.labels, offers.constraints) or frozenset()
             offers.by_sample[sample] = Offer(required, search, holds)
         elif offers.group.sizes_nodes and short.cause is Cause.INSUFFICIENT:

@@ -13,7 +13,7 @@ between them.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeVar
@@ -23,25 +23,26 @@ from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.placeholders import Wish
+from sharing_affinity.api.resources import Amounts
+from sharing_affinity.engine.evaluations import Evaluations, Steps, until_ready
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.scaling.constraints import as_selector
 from sharing_affinity.engine.scaling.copies import Copies, Copy
 from sharing_affinity.engine.scaling.existing_nodes import ExistingNodes
 from sharing_affinity.engine.scaling.group_nodes import has_holder, members
-from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, has_rules
 from sharing_affinity.engine.scaling.offers import Offers, find_offers
+from sharing_affinity.engine.scaling.remote import is_remote
 from sharing_affinity.engine.scaling.sample_devices import SampleDevices
 from sharing_affinity.engine.scaling.samples import Samples
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, Need, ScaleUp
 from sharing_affinity.engine.scaling.unseen import Unseen
 from sharing_affinity.engine.scaling.waiting import Batch, batches, first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.device_index import TooManySignatures
 from sharing_affinity.nodes.domains import ZONE
+from sharing_affinity.nodes.population import Population
 
 T = TypeVar("T")
-Steps = Generator[None, None, T]
-
 _IDLE_REFRESH: Final = 10.0
 """Seconds between two looks at the samples while no pod waits."""
 _PATIENCE: Final = 5000
@@ -58,10 +59,10 @@ _ANY_NODE: Final = NodeGroup(
 
 
 class Planner:
-    """Keeps the samples from one plan to the next. ``extract`` does one step of the engine's evaluations."""
+    """Keeps the samples from one plan to the next."""
 
-    def __init__(self, state: ClusterState, placer: Placer, extract: Callable[[], object]) -> None:
-        self._state, self._placer, self._extract = state, placer, extract
+    def __init__(self, state: ClusterState, placer: Placer, evaluations: Evaluations) -> None:
+        self._state, self._placer, self._evaluations = state, placer, evaluations
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
 
@@ -81,7 +82,10 @@ class Planner:
             for samples in self._samples.values():
                 yield from samples.refresh()
         if waiting:
-            plan = _Plan(state, ExistingNodes(state, self._placer, now), self._extract, result)
+            whole = any(state.population.concerns(batch.pods[0]) for batch in waiting)
+            population = yield from state.population.fork(whole=whole)
+            existing = ExistingNodes(state, self._placer, population, now)
+            plan = _Plan(state, population, existing, self._evaluations, result)
             for key, group in groups.items():
                 needs = result.groups[group.name]
                 room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
@@ -103,33 +107,29 @@ class _Part:
 
 
 class _Plan:
+    """``population`` is a fork, which gets the planned nodes and pods."""
+
     def __init__(
         self,
         state: ClusterState,
-        existing_nodes: ExistingNodes,
-        extract: Callable[[], object],
+        population: Population,
+        existing: ExistingNodes,
+        evaluations: Evaluations,
         result: ScaleUp,
     ) -> None:
-        self._state, self._existing_nodes, self._extract, self._result = (
-            state,
-            existing_nodes,
-            extract,
-            result,
-        )
-        self._sample_devices, self._neighbourhood = SampleDevices(state), Neighbourhood(state)
+        self._state, self._population, self._existing_nodes = state, population, existing
+        self._evaluations, self._result, self._sample_devices = evaluations, result, SampleDevices(state)
         self._zones = {value for label, value in state.labelled if label == ZONE}
         self._parts: dict[str, _Part] = {}
         self._sharing: dict[tuple[str, str], tuple[_Part, Copy] | None] = {}
-        """Where the claims are that pods name, and so may share. None: on an existing node."""
+        """Where the open claims are that pods name, and so may share. None: on an existing node."""
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
         name = samples.group.name
-        copies = Copies(name, self._sample_devices, self._neighbourhood)
-        self._parts[name] = _Part(samples, needs, room, copies, Unseen(self._neighbourhood, self._zones))
+        copies = Copies(name, self._sample_devices, self._population)
+        self._parts[name] = _Part(samples, needs, room, copies, Unseen(self._population, self._zones))
 
     def make(self, waiting: Sequence[Batch]) -> Steps[None]:
-        if any(has_rules(batch.pods[0]) for batch in waiting):
-            yield from self._neighbourhood.detach()
         for batch in waiting:
             pods = deque(batch.pods)
             if not batch.certain:
@@ -141,16 +141,17 @@ class _Plan:
             yield from self._sum_up(part)
         self._result.expected = set(self._existing_nodes.planned)
 
-    def _when_ready(self, pod: Pod, compute: Callable[[], T]) -> Steps[T | None]:
-        for _ in range(_PATIENCE):
-            try:
-                return compute()
-            except TooManySignatures:
-                return None
-            except NotReady:
-                self._extract()
-                self._sample_devices.work()
-                yield
+    def _evaluate(self) -> None:
+        self._evaluations.run()
+        self._sample_devices.work()
+
+    def _when_ready(self, pod: Pod, ask: Callable[[], T]) -> Steps[T | None]:
+        steps = until_ready(ask, self._evaluate)
+        try:
+            for _ in range(_PATIENCE):
+                yield next(steps)
+        except (StopIteration, TooManySignatures) as end:
+            return getattr(end, "value", None)
         self._result.undecided_since = min(pod.meta.created, self._result.undecided_since or pod.meta.created)
         return None
 
@@ -160,11 +161,10 @@ class _Plan:
         nodes = yield from self._when_ready(pods[0], partial(existing_nodes.nodes_for, pods))
         while nodes and pods:
             pod = pods[0]
-            if not still_waits(state, pod) or any(key in self._sharing for key in _named_claims(pod)):
+            if not still_waits(state, pod) or self._sharing.keys() & self._named_claims(pod):
                 pods.popleft()
             elif (yield from self._when_ready(pod, partial(existing_nodes.place, pod, nodes[-1]))):
-                self._neighbourhood.count(pods.popleft(), state.nodes[nodes[-1]])
-                self._sharing |= dict.fromkeys(_named_claims(pod))
+                self._sharing |= dict.fromkeys(self._named_claims(pods.popleft()))
             elif still_waits(state, pod):
                 nodes.pop()
             yield
@@ -172,20 +172,26 @@ class _Plan:
     def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
         found: dict[_Part, Offers] = {}
         for part in (yield from self._parts_for(first)):
-            look = partial(find_offers, self._state, self._sample_devices, part.samples, pods)
+            look = partial(
+                find_offers, self._state, self._population, self._sample_devices, part.samples, pods
+            )
             if offers := (yield from self._when_ready(first, look)):
                 found[part] = offers
                 part.needs.unmatched += len(pods) * offers.unmatched
         candidates = ((part, copy) for part in found for copy in part.copies.candidates(found[part]))
         place = next(candidates, None)
         for pod in pods if found else ():
-            if not still_waits(self._state, pod) or self._follows_its_claim(pod, found):
+            if not still_waits(self._state, pod):
+                continue
+            if self._sharing.keys() & (named := self._named_claims(pod)):
+                yield from self._when_ready(pod, partial(self._follow, pod, found))
+                yield
                 continue
             while place is not None and not place[0].copies.add(pod, found[place[0]], place[1]):
                 place = next(candidates, None)
                 yield
             if place := place or _open(pod, found):
-                self._sharing |= dict.fromkeys(_named_claims(pod), place)
+                self._sharing |= dict.fromkeys(named, place)
             yield
 
     def _parts_for(self, pod: Pod) -> Steps[list[_Part]]:
@@ -198,33 +204,44 @@ class _Plan:
             yield from self._parts[_ANY_NODE.name].samples.refresh()
         return [self._parts[_ANY_NODE.name]]
 
-    def _follows_its_claim(self, pod: Pod, found: Mapping[_Part, Offers]) -> bool:
-        """A pod can only go where a claim is that it shares with a planned pod."""
-        for key in _named_claims(pod):
-            if key in self._sharing:
-                if (place := self._sharing[key]) is not None and place[0] in found:
-                    place[0].copies.add(pod, found[place[0]], place[1], with_devices=False)
-                return True
-        return False
+    def _named_claims(self, pod: Pod) -> list[tuple[str, str]]:
+        state, keys = self._state, [(pod.meta.namespace, e.claim) for e in pod.claims if not e.generated]
+        return [key for key in keys if key in state.claims and state.allocation_of(state.claims[key]) is None]
+
+    def _follow(self, pod: Pod, found: Mapping[_Part, Offers]) -> None:
+        """Plan a pod where the claims are that it shares with planned pods. Raises `NotReady`."""
+        state, named = self._state, self._named_claims(pod)
+        places = {self._sharing[key] for key in named if key in self._sharing}
+        if len(places) != 1 or (place := places.pop()) is None:
+            return
+        part, copy = place
+        if part in found and copy.sample in found[part].by_sample:
+            claims = (
+                c
+                for c in state.claims_of(pod)
+                if state.allocation_of(c) is None and c.key not in self._sharing
+            )
+            own = self._sample_devices.read(pod, [claim for claim in claims if not is_remote(state, claim)])
+            search = own and self._sample_devices.search(own, copy.sample.equipment)
+            if search and part.copies.add(pod, found[part], copy, search):
+                self._sharing |= dict.fromkeys(named, place)
 
     def _sum_up(self, part: _Part) -> Steps[None]:
         needs, sized = part.needs, part.samples.group.sizes_nodes
         for copy in part.copies.all:
-            if self._serve(needs, copy.pods, copy.driver):
-                wish = Wish(as_selector((copy.required,)), dict(copy.requests) if sized else {})
-                needs.nodes.append(Need(wish, copy.sample.room()))
+            wish = Wish(as_selector((copy.required,)), dict(copy.requests) if sized else {})
+            self._serve(needs, wish, copy.sample.room(), copy.pods, copy.driver)
             yield
         for kind in part.unseen.kinds.values():
-            if self._serve(needs, kind.pods, ""):
-                wish = Wish(as_selector(kind.constraints), kind.requests if sized else {})
-                needs.nodes.append(Need(wish, wish.requests))
-                if not kind.larger:
-                    needs.unseen.add(wish.nodes)
+            wish = Wish(as_selector(kind.constraints), kind.requests if sized else {})
+            if self._serve(needs, wish, wish.requests, kind.pods, "") and not kind.larger:
+                needs.unseen.add(wish.nodes)
 
-    def _serve(self, needs: GroupNeeds, pods: Sequence[Pod], driver: str) -> bool:
+    def _serve(self, needs: GroupNeeds, wish: Wish, room: Amounts, pods: Sequence[Pod], driver: str) -> bool:
         """Count a node, unless its pods were placed or deleted during the plan."""
-        left = [pod.key for pod in pods if still_waits(self._state, pod)]
+        left = tuple(pod.key for pod in pods if still_waits(self._state, pod))
         if left:
+            needs.nodes.append(Need(wish, room, left))
             needs.pods += len(left)
             self._result.nodes[driver] += 1
             self._result.served |= dict.fromkeys(left, driver)
@@ -239,7 +256,3 @@ def _open(pod: Pod, found: Mapping[_Part, Offers]) -> tuple[_Part, Copy] | None:
         if part.samples.group is not _ANY_NODE and part.unseen.add(pod, found[part]):
             break
     return None
-
-
-def _named_claims(pod: Pod) -> Iterator[tuple[str, str]]:
-    return ((pod.meta.namespace, entry.claim) for entry in pod.claims if not entry.generated)

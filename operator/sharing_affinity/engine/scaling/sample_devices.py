@@ -10,7 +10,7 @@ from sharing_affinity.allocator import Abort, NodeError, Problem, Search, Soluti
 from sharing_affinity.api import Claim, Node, Pod, names
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
-from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.scaling.samples import Equipment, Sample, renamed
@@ -62,7 +62,7 @@ class SampleDevices:
     def __init__(self, real: ClusterState) -> None:
         options = replace(real.options, fence_settle=0.0)
         self._state = state = ClusterState(options, real.extractions, real.selectors)
-        self._reader = ClaimReader(state)
+        self._real, self._reader = real, ClaimReader(state)
         self._loaded: dict[Equipment, _Loaded] = {}
         state.classes.update(real.classes)
         state.pool_cache.drivers.update(real.pool_cache.drivers)
@@ -122,8 +122,8 @@ class SampleDevices:
         state, node = self._state, self._loaded[equipment].node
         try:
             problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW, _MAX_STEPS)]
-            if pod_claims.others:
-                problems.append(ordinary_problem(state, pod_claims.others, node, _MAX_STEPS))
+            if others := (*pod_claims.others, *for_resources(self._real, pod_claims.pod, node)):
+                problems.append(ordinary_problem(state, others, node, _MAX_STEPS))
         except NodeError:
             return None
         return DeviceSearch(tuple(problems))

@@ -15,6 +15,7 @@ from sharing_affinity.api import MetadataSlice, Node, Pod, ResourceSlice
 from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.api.resources import Amounts
+from sharing_affinity.api.storage import CSINode
 from sharing_affinity.engine.scaling.constraints import Constraints, first_met
 from sharing_affinity.engine.scaling.group_nodes import (
     is_leaving,
@@ -57,6 +58,15 @@ class Sample:
     overhead: tuple[Pod, ...]
     equipment: Equipment
     origin: str
+    csi_node: CSINode | None
+
+    def copy(self, name: str) -> tuple[Node, list[Pod]]:
+        """A new node like this one, and its pods."""
+        pods = [
+            replace(p, meta=replace(p.meta, name=f"{p.meta.name} on {name}"), node_name=name)
+            for p in self.overhead
+        ]
+        return renamed(self.node, name), pods
 
     def load(self) -> Load:
         load = Load()
@@ -162,8 +172,15 @@ class Samples:
         allocatable = dict(node.allocatable)
         if self.group.name and "pods" in allocatable:
             allocatable["pods"] -= 1  # the keep pod
-        new = replace(renamed(node, _NEW), taints=taints, unschedulable=False, allocatable=allocatable)
-        return Sample(new, overhead, equipment, node.meta.uid)
+        new = replace(
+            renamed(node, f"{_NEW} {node.meta.uid}"),
+            taints=taints,
+            unschedulable=False,
+            allocatable=allocatable,
+        )
+        return Sample(
+            new, overhead, equipment, node.meta.uid, state.storage.inventory.csi_nodes.get(node.name)
+        )
 
     def _held_by(self, pods: Iterable[Pod]) -> Iterable[tuple[DeviceId, Hold]]:
         state = self._state

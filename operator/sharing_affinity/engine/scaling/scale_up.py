@@ -17,6 +17,7 @@ class Need(NamedTuple):
 
     wish: Wish
     room: Amounts
+    pods: tuple[PodKey, ...] = ()
 
 
 @dataclass(slots=True)

@@ -7,12 +7,14 @@ from dataclasses import dataclass, field
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.scaling.constraints import Constraints, one_of
-from sharing_affinity.engine.scaling.neighbourhood import Neighbourhood, looks_beyond_host
 from sharing_affinity.engine.scaling.offers import Offers
 from sharing_affinity.engine.scaling.samples import blank
 from sharing_affinity.nodes import Neighbours
 from sharing_affinity.nodes.domains import ZONE
+from sharing_affinity.nodes.population import Population
+from sharing_affinity.nodes.topology import looks_beyond_host
 
 
 @dataclass(slots=True)
@@ -28,30 +30,29 @@ class UnseenKind:
 class Unseen:
     """The kinds of one group. ``zones`` are those of the cluster."""
 
-    def __init__(self, neighbourhood: Neighbourhood, zones: set[str]) -> None:
-        self._neighbourhood, self._zones = neighbourhood, zones
+    def __init__(self, population: Population, zones: set[str]) -> None:
+        self._population, self._zones = population, zones
         self.kinds: dict[tuple[Constraints, frozenset[str]], UnseenKind] = {}
 
     def add(self, pod: Pod, offers: Offers) -> bool:
         """Add a pod that fits on no copy, if another kind of node may help it."""
-        constraints, own = self._constraints(pod, offers), dict(offers.amounts)
-        if constraints:
+        fit, node = offers.fit_of(pod, self._population), blank(offers.group.node_selector)
+        if constraints := () if fit.volumes and fit.volumes.is_taken else self._constraints(fit, offers):
+            own = dict(fit.amounts(node))
             new = UnseenKind(constraints, bool(offers.short_of), own)
             kind = self.kinds.setdefault((constraints, offers.short_of), new)
             kind.requests = {
                 name: min(amount, own[name]) for name, amount in kind.requests.items() if name in own
             }
             kind.pods.append(pod)
+            self._population.usage.assign(pod, node.name)  # in no topology domain, but it has its volumes
         return bool(constraints)
 
-    def _constraints(self, pod: Pod, offers: Offers) -> Constraints:
+    def _constraints(self, fit: NodeFit, offers: Offers) -> Constraints:
         if not (offers.unseen or offers.short_of or offers.by_sample):
             return ()
-        neighbours = self._neighbourhood.around(pod)
-        if neighbours is None:
-            return offers.constraints
-        labels = dict(offers.group.node_selector)
-        if not self._zones or not looks_beyond_host(pod, neighbours):
+        neighbours, labels = fit.neighbours, dict(offers.group.node_selector)
+        if not self._zones or not looks_beyond_host(fit.pod, neighbours):
             return offers.constraints if not offers.by_sample and _suits(neighbours, labels) else ()
         suitable = {zone for zone in self._zones if _suits(neighbours, {ZONE: zone, **labels})}
         suitable -= {sample.node.labels.get(ZONE) for sample in offers.by_sample}

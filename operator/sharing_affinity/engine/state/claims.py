@@ -7,7 +7,6 @@ allocation.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from itertools import islice
 
@@ -194,32 +193,14 @@ class ClaimTracker:
             yield Changes()
         self._pods.pending.renew()
 
-    @contextmanager
-    def without(self, claim: Claim) -> Iterator[Hints]:
-        """Change the state as if the claim had no allocation. Yields the hints that this would give."""
-        pods = [self._pods.pods[key] for key in self._pods.pods_of_claim.get(claim.key, ())]
-        freed = self._pools.touch(self._holders.drop(claim.meta.uid))
-        nodes = {node for pod in pods if (node := self._pods.usage.drop(pod.key))}
-        try:
-            yield self._pools.freed(freed) | {hints.room_on(node) for node in nodes}
-        finally:
-            self._hold(claim)
-            for pod in pods:
-                self._pods.pin(pod)
-
-    def assume_placed(self, placement: Placed, *, trial: bool = False) -> None:
-        """Assume the claims of a placement. A ``trial`` is taken back, so its locks wake no pod."""
+    def assume_placed(self, placement: Placed) -> Hints:
+        """Assume the claims of a placement. Returns the hints for the locks that they set."""
+        given: set[hints.Hint] = set()
         for write in placement.writes:
-            assumption = Assumption(
-                key=(write.namespace, write.name),
-                pod=placement.pod,
-                node=placement.node,
-                allocation=parse_allocation(write.allocation, write.name),
-                record=write.record,
-            )
-            self.assume(write.uid, assumption)
-            if not trial:
-                self._pods.pending.happened(self._locked_by(write.uid))
+            key, allocation = (write.namespace, write.name), parse_allocation(write.allocation, write.name)
+            self.assume(write.uid, Assumption(key, placement.pod, placement.node, allocation, write.record))
+            given |= self._locked_by(write.uid)
+        return frozenset(given)
 
     def assume(self, uid: str, assumption: Assumption) -> None:
         claim = self._claims.get(assumption.key)

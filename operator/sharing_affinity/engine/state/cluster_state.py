@@ -51,11 +51,12 @@ from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.state.storage import StorageTracker
 from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
-from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey
+from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey, PoolId
+from sharing_affinity.nodes.population import Population
 
 
 class ClusterState:
-    """Observed objects and derived state. Only :meth:`observe` and the assumption methods change it."""
+    """Observed objects and derived state. Events and assumptions change it, and `WhatIf` for a moment."""
 
     def __init__(
         self, options: Options, extractions: ExtractionQueue | None = None, selectors: Selectors | None = None
@@ -109,6 +110,7 @@ class ClusterState:
         )
         self.withdrawn = self._pools.withdrawn
         self.refresh_stale = self._pools.refresh_stale
+        self.touch, self.freed = self._pools.touch, self._pools.freed
 
         self._claims = ClaimTracker(
             self.claims, self._assumptions, self.holders, self.extractor_health, self._pools, self._pods
@@ -122,21 +124,23 @@ class ClusterState:
         self.release_assumption = self._claims.release_assumption
         self.settle_extractions = self._claims.settle_extractions
         self.rederive_steps = self._claims.rederive_steps
-        self.without = self._claims.without
 
         self.is_served = self._pods.is_served
-        self.plans = Plans(options, self.ledger, self.is_served, self._pools.freed, self.notices)
+        self.plans = Plans(options, self.ledger, self.is_served, self.freed, self.notices)
 
         self.storage = StorageTracker(self.nodes, self.usage)
         self.volumes, self.volume_claims = self.storage.volumes, self.storage.claims
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
         self.surroundings.census.version = options.kubernetes_version
+        self.population = Population(self.nodes, self.usage, self.surroundings.census, self.storage.inventory)
+        self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
+        """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
 
         self._node_groups = NodeGroupTracker()
         self.node_groups, self.placeholders = self._node_groups.groups, self._node_groups.placeholders
 
         pools = self._pools
-        self._routes = {
+        self.routes = {
             "Node": Route(parse_node, self._nodes.apply, lambda key, _: self._nodes.remove(key[1])),
             "DeviceClass": Route(parse_class, self._apply_class, _by_name(self._remove_class)),
             "DeviceTaintRule": Route(parse_taint_rule, pools.apply_rule, _by_name(pools.remove_rule)),
@@ -168,11 +172,20 @@ class ClusterState:
         keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)
         return [self.claims[key] for key in keys if key in self.claims]
 
+    def note(self, changes: Changes) -> Changes:
+        """Wake the pods that a change may help, and keep the change for :meth:`Engine.settle`."""
+        self.pending.happened(changes.hints)
+        pools, slices, problems = self.unreported
+        pools |= changes.pools
+        slices |= changes.slices
+        problems += changes.problems
+        return changes
+
     def observe(self, event: Event, now: float) -> Changes:
         if isinstance(event, Gone):
             return self._gone(event, now)
         kind = event.raw.get("kind")
-        known = self._routes.get(kind) if isinstance(kind, str) else None
+        known = self.routes.get(kind) if isinstance(kind, str) else None
         if known is None:
             return Changes()
         try:
@@ -185,7 +198,7 @@ class ClusterState:
         """Apply an object that is parsed already."""
         if self.versions.is_late(kind, view.meta):
             return Changes()
-        return self._routes[kind].apply(view, now)
+        return self.routes[kind].apply(view, now)
 
     def follow(self, version: KubernetesVersion, now: float) -> Changes:
         """Derive again what depends on the version of Kubernetes."""
@@ -231,7 +244,7 @@ class ClusterState:
 
     def _remove(self, kind: str, namespace: str, name: str, now: float) -> Changes:
         self.versions.forget(kind, namespace, name)
-        route = self._routes.get(kind)
+        route = self.routes.get(kind)
         return route.remove((namespace, name), now) if route is not None else Changes()
 
     def _apply_class(self, device_class: DeviceClass, _now: float) -> Changes:

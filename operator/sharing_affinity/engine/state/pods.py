@@ -173,7 +173,11 @@ class PodTracker:
         """Each DeviceClass has an implicit resource name, and possibly one of its own (KEP-5004)."""
         before = self.extended
         self.extended = {f"deviceclass.resource.kubernetes.io/{name}": name for name in classes}
-        self.extended |= {c.extended_resource: n for n, c in classes.items() if c.extended_resource}
+        # Of several classes for one name, the newest counts, and then the first by name.
+        by_age = sorted(
+            (classes[name] for name in sorted(classes, reverse=True)), key=lambda c: c.meta.created
+        )
+        self.extended |= {c.extended_resource: c.meta.name for c in by_age if c.extended_resource}
         if before.keys() != self.extended.keys():
             for pod in self.pods.values():
                 if not pod.node_name and self._waits(pod) != (pod.key in self.pending):
@@ -202,7 +206,9 @@ class PodTracker:
         pod = self.pods.get(key)
         if pod is None:
             return frozenset()
-        found: set[Hint] = {hints.POOLS} if pod.requests.keys() & self.extended.keys() else set()
+        found: set[Hint] = set()
+        for resource in pod.requests.keys() & self.extended.keys():
+            found |= {hints.POOLS, hints.NODES, hints.device_class(self.extended[resource])}
         if pod.group:
             found.add(hints.pod_group(*group_key(pod)))
         for name in {entry.claim for entry in pod.claims if entry.claim}:

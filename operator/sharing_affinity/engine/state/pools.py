@@ -139,7 +139,8 @@ class PoolTracker:
 
     def touch(self, devices: frozenset[DeviceId]) -> frozenset[DeviceId]:
         for pool_id in {device[:2] for device in devices}:
-            self._device_index.pool_touched(pool_id)
+            if pool_id not in self.pools or self.pools[pool_id].affinity:  # the index locates no others
+                self._device_index.pool_touched(pool_id)
         return devices
 
     def freed(self, devices: Iterable[DeviceId]) -> Hints:

@@ -14,7 +14,6 @@ from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes
 from sharing_affinity.nodes import Usage
 from sharing_affinity.nodes.volumes.inventory import Inventory
-from sharing_affinity.nodes.volumes.pod_volumes import PodVolumes as PodVolumes
 from sharing_affinity.nodes.volumes.users import claim_keys
 
 _OTHER_SIGHT: Final = frozenset({hints.VOLUMES, hints.NODES, hints.storage_object(hints.ANYWHERE)})
@@ -22,7 +21,7 @@ _OTHER_SIGHT: Final = frozenset({hints.VOLUMES, hints.NODES, hints.storage_objec
 
 class StorageTracker:
     def __init__(self, nodes: Mapping[str, Node], usage: Usage) -> None:
-        self._inventory = inventory = Inventory(nodes, usage.volume_users)
+        self.inventory = inventory = Inventory(nodes, usage.volume_users)
         self.volumes, self.claims, self.unseen = inventory.volumes, inventory.claims, inventory.unseen
         self.routes = {
             "PersistentVolume": _route(storage.parse_volume, self.volumes, self._volume),
@@ -37,10 +36,6 @@ class StorageTracker:
             unseen.KIND: Route(unseen.parse_marker, self._hide, self._reveal),
         }
 
-    def of(self, pod: Pod) -> PodVolumes | None:
-        """Prepare the checks of one decision. ``None``: no volume of the pod matters."""
-        return PodVolumes(pod, self._inventory) if pod.volumes or any(pod.storage) else None
-
     def awaited(self, pod: Pod, problem: Finding) -> hints.Hints:
         """The hints that can end the `PodVolumes.problem` of a pod."""
         if problem.cause is Cause.NO_VOLUME_LEFT:
@@ -52,27 +47,27 @@ class StorageTracker:
 
     def _volume(self, before: Volume | None, after: Volume | None) -> bool:
         if before:
-            self._inventory.supply.remove(before)
+            self.inventory.supply.remove(before)
         if after:
-            self._inventory.supply.add(after)
+            self.inventory.supply.add(after)
         return True
 
     def _claim(self, before: VolumeClaim | None, after: VolumeClaim | None) -> bool:
         if claim := before or after:
-            self._inventory.supply.reconsider(claim.key)
+            self.inventory.supply.reconsider(claim.key)
         return True
 
     def _capacity(self, before: StorageCapacity | None, after: StorageCapacity | None) -> bool:
         if before:
-            self._inventory.capacities.remove(before.storage_class, before.nodes, before)
+            self.inventory.capacities.remove(before.storage_class, before.nodes, before)
         if after is None:
             return False
-        self._inventory.capacities.add(after.storage_class, after.nodes, after)
+        self.inventory.capacities.add(after.storage_class, after.nodes, after)
         # Class and topology of one object cannot change.
         return not before or before.meta.uid != after.meta.uid or after.largest_volume > before.largest_volume
 
     def _attachment(self, before: Attachment | None, after: Attachment | None) -> bool:
-        attachments = self._inventory.attachments
+        attachments = self.inventory.attachments
         if before:
             attachments[before.node].remove(before)
             if not attachments[before.node]:

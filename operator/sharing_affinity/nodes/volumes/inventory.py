@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from copy import copy
 
 from sharing_affinity.api import Node, Volume, VolumeClaim
 from sharing_affinity.api.storage import Attachment, CSIDriver, CSINode, StorageCapacity, StorageClass
@@ -27,3 +28,10 @@ class Inventory:
         self.supply = Supply(nodes, self.claims, users)
         self.unseen: set[str] = set()
         """The kinds whose objects are unknown. They exclude no node, because kube-scheduler checks again."""
+
+    def fork(self, nodes: Mapping[str, Node], users: VolumeUsers) -> Inventory:
+        """The same objects for other nodes and pods. Its supply has no volumes yet."""
+        other = copy(self)
+        other.users, other.supply = users, Supply(nodes, self.claims, users)
+        other.csi_nodes = dict(self.csi_nodes)
+        return other

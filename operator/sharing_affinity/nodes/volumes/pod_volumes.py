@@ -31,6 +31,11 @@ class PodVolumes:
         self._handles = set(limits.handles(pod, inventory))
         self._rivals = restrictions.rivals(pod, inventory)
 
+    @property
+    def is_taken(self) -> bool:
+        """Whether another pod has a ReadWriteOncePod claim of this one."""
+        return bool(self._rivals)
+
     def reason(self, node: Node) -> Finding | None:
         """Why the volumes exclude a node, whatever pods are evicted there."""
         if any(name != node.name for name in self._rivals.values()):

@@ -29,17 +29,24 @@ def test_a_nominated_node_that_the_pod_does_not_select_counts_once() -> None:
     assert w.decide("pod").message.startswith("0/2 nodes are available: 2 node(s) didn't match")
 
 
-def test_nodes_beyond_the_search_limit_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attempt, "MAX_STEPS", 20)
+def test_searches_that_are_given_up_leave_other_nodes_their_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attempt, "MAX_STEPS", 30)
     monkeypatch.setattr(attempt, "MAX_ALL_STEPS", 50)
-    requests = [*(o.request(f"r{i}") for i in range(8)), o.request("never", slots="65")]
-    endless = [{"distinctAttribute": f"{o.DRIVER}/index"}]
-    w = cluster(6)
-    w.show(o.claim("pod", "A", requests=requests, constraints=endless), o.pod("pod"))
+    monkeypatch.setattr(attempt, "_OWN_STEPS", 10)
+    busy = [o.device(f"eth{i}", taints=[{"key": "broken", "effect": "NoSchedule"}]) for i in range(40)]
+    w = World(o.device_class())
+    for name in ("a", "b", "c", "d"):
+        w.show(
+            o.node(name), o.metadata_slice(pool=name), o.device_slice([*busy, o.device("last")], pool=name)
+        )
 
-    message = w.decide("pod").message
-    assert re.findall(r"(\d+) node\(s\) were not searched", message) == ["3"]
-    assert sorted(int(steps) for steps in re.findall(r"given up after (-?\d+) steps", message)) == [8, 20]
+    assert sorted(map(int, re.findall(r"given up after (\d+) steps", w.refuse("pod", "A").message))) == [
+        10,
+        19,
+        30,
+    ]
+    w.show(*o.equipped("z"))
+    assert w.decide("pod").node == "z"
 
 
 def test_only_pools_that_the_request_could_use_are_named():

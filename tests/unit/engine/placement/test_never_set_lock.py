@@ -9,6 +9,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, Reason
 from sharing_affinity.engine.placement import attempt
 from sharing_affinity.engine.placement.placer import REPAIR_DELAY
+from sharing_affinity.engine.state.what_if import WhatIf
 
 LABEL = "sharingaffinity.dev/strategy"
 JOINS = {"labels": {LABEL: "NeverSetLock"}}
@@ -169,7 +170,9 @@ def test_the_trial_of_a_gang_wakes_nobody():
     w.turns()
     w.add("member", "A")
     trial = w.decide("member")
-    w.engine._state.assume_placed(trial, trial=True)
+    with WhatIf(w.engine._state) as world:
+        world.assume(trial)
+        assert w.locks() == {"eth1": "subnet=A"}
     assert w.engine._state.pending.answer(("default", "joiner")) is not None
 
 

@@ -470,12 +470,6 @@ def test_extended_resources_of_affinity_pools_are_refused_with_a_reason() -> Non
     assert "use a ResourceClaim of DeviceClass nics" in decision.message
 
 
-def test_extended_resources_for_devices_do_not_count_as_node_resources() -> None:
-    wants = [{"name": "c", "resources": {"requests": {"example.com/gpu": "1"}}}]
-    w = two(o.device_class("gpus", extendedResourceName="example.com/gpu"))
-    assert node_of(decide(w, containers=wants)) == "node-a"
-
-
 @pytest.mark.parametrize("phase", ["Succeeded", "Failed"])
 def test_finished_and_deleted_pods_are_not_considered(phase: str) -> None:
     assert isinstance(decide(two(), status={"phase": phase}), NotServed)

@@ -1,0 +1,132 @@
+"""The scheduling cycle: decides on the pod whose turn it is, and assumes the placement or parks the pod.
+
+Equal pods share a refusal. The members of a gang have one turn together. A pod that found no node is offered
+to the preemption of locks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final, TypeGuard
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.follow_ups import guarded, needs_guard
+from sharing_affinity.engine.gangs import Gangs, depends_on_gang
+from sharing_affinity.engine.placement.placer import DETAIL, Placer
+from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.preemption.admission import Admission
+from sharing_affinity.engine.preemption.supervisor import Supervisor
+from sharing_affinity.engine.queue.pending_pods import Parking, Turn
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.services import service_of
+from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced
+
+_PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
+
+
+def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
+    return isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE and decision.finding is None
+
+
+class SchedulingCycle:
+    """`Engine` describes the methods that it shares with this class."""
+
+    def __init__(
+        self, state: ClusterState, placer: Placer, admission: Admission, supervisor: Supervisor
+    ) -> None:
+        self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
+        self._admission, self._supervisor = admission, supervisor
+
+    def take(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
+        state, key = self._state, turn.pod
+        if state.groups.needed(state.pods[key]):
+            return self._take_for_gang(turn, now, new_uuid)
+        like = likeness(state, key)
+        if state.plans.enabled:  # closed devices are open to their waiter and to replacements
+            like = key if key in state.plans.by_pod else (like, service_of(state.pods[key]))
+        standing = state.pending.standing(like)
+        if standing is not None and standing.answer is not None:
+            # An equal pod was refused, and no event since then could help.
+            return [self._decided(turn, standing.answer, state.pending.park(key, standing, now))]
+        return [self._end(turn, self.decide(key, now, new_uuid), like, now)]
+
+    def _take_for_gang(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
+        state, pod = self._state, self._state.pods[turn.pod]
+        alone = self._placer.decide(turn.pod, now, new_uuid)
+        if not depends_on_gang(alone):
+            return [self._end(turn, alone, turn.pod, now)]
+        members = state.groups.members(pod)
+        # Waiting for members does not lengthen the back-off of the complete gang.
+        complete = len(members.ready) >= state.groups.needed(pod)
+        like = (pod.meta.namespace, pod.group, complete)
+        if complete and (answer := state.pending.join(turn.pod, like)) is not None:
+            return [self._decided(turn, answer, [turn.pod])]
+        plan = self._gangs.plan(pod, now, new_uuid)
+        if plan.refusal is None:
+            members.refused = False
+            # The pod is not in the plan if its claim was allocated for another member.
+            state.pending.put(pod)
+            return [self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items()]
+        lasts = plan.refusal.reason not in _PASSING
+        members.refused = complete and lasts
+        parking = Parking(like, plan.refusal.hints, plan.refusal, plan.refusal.retry_at, patient=lasts)
+        told = [key for one in (turn.pod, *plan.members) for key in state.pending.park(one, parking, now)]
+        return [self._decided(turn, plan.refusal, told)]
+
+    def _end(self, turn: Turn, decision: Decision, like: Hashable, now: float) -> Decided:
+        pending, pod = self._state.pending, turn.pod
+        lasting = self._state.lasting_hints(pod)
+        if isinstance(decision, Placed):
+            # The pod is tried again if a claim does not get its allocation, or loses it.
+            parking = Parking(pod, lasting)
+            self.assume(decision)
+        else:
+            passing = decision.reason in _PASSING
+            # A finding about one pod or its claims does not apply to equal pods.
+            shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
+            shared |= decision.finding is not None and decision.finding.cause is Cause.NO_GROUP_DEVICE
+            if decision.finding == Cause.EARLIER_BINDS():
+                passing, shared = False, True
+            hints, retry_at = decision.hints | lasting, decision.retry_at
+            if self._state.plans.enabled and _found_no_node(decision):
+                self._admission.offer(self._state.pods[pod])
+                retry_at = min(filter(None, (retry_at, self._admission.next_rest_end(now))), default=None)
+            parking = Parking(like if shared else pod, hints, decision, retry_at, patient=not passing)
+        return self._decided(turn, decision, pending.park(pod, parking, now))
+
+    def _decided(self, turn: Turn, decision: Decision, pods: Iterable[PodKey]) -> Decided:
+        uids = {key: self._state.pods[key].meta.uid for key in pods}
+        claim = None
+        if isinstance(decision, Unplaced) and decision.claim:
+            claim = self._state.claims.get((turn.pod[0], decision.claim))
+        return Decided(turn.pod, decision, uids, turn.unhinted, claim.meta.uid if claim is not None else "")
+
+    def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
+        decision = self._placer.decide(pod, now, new_uuid, detail)
+        if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
+            plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)
+            return plan.refusal or plan.members.get(pod, decision)
+        if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
+            return guarded(decision)
+        if pod in self._state.plans.by_pod and _found_no_node(decision):
+            return replace(decision, outlook=self._supervisor.outlook(self._state.plans.by_pod[pod]))
+        return decision
+
+    def explain(self, pod: PodKey, now: float) -> Decision:
+        decision = self.decide(pod, now, lambda: "", detail=1 << 30)
+        if _found_no_node(decision):
+            with suppress(NotReady):
+                return replace(decision, advice=self._admission.attempt(pod, now, self._admission.advice))
+        return decision
+
+    def assume(self, placed: Placed) -> Changes:
+        state = self._state
+        state.pending.happened(state.assume_placed(placed))
+        # Often an equal pod follows. Its decision then finds the index up to date.
+        claims = filter(None, (state.claims.get((write.namespace, write.name)) for write in placed.writes))
+        state.device_index.follow(self._placer.reader.signatures(claims))
+        results = (result for write in placed.writes for result in write.record.results)
+        return state.note(Changes(pools=frozenset((r.driver, r.pool) for r in results)))

@@ -1,0 +1,81 @@
+"""Does the work that questions wait for, and asks again.
+
+No decision evaluates an extractor or a selector. It queues the work, and raises `NotReady` or answers
+`Reason.EXTRACTION_PENDING`. A pod in the queue is then woken by a hint. All other callers use `until_ready`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Sequence
+from typing import TypeVar, cast
+
+from sharing_affinity.engine.hints import evaluated
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady, Signature
+from sharing_affinity.engine.types import Changes
+
+T = TypeVar("T")
+Steps = Generator[None, None, T]
+"""Work in short steps, with its result."""
+
+
+class Evaluations:
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._turn = False
+        """Extractions and look-ups take turns, so that neither delays the other."""
+
+    def run(self, budget: int = 1) -> int:
+        """See :meth:`Engine.extract`."""
+        state = self._state
+        for _ in range(budget):
+            if state.pool_cache.stale:
+                state.note(state.refresh_stale(1))
+            elif state.device_index.busy and (self._turn or not state.extractions.busy):
+                self._turn = False
+                state.note(Changes(state.device_index.work()))
+            elif state.extractions.busy:
+                self._turn = True
+                state.note(Changes(frozenset(evaluated(*made) for made in state.extractions.run(1))))
+            else:
+                break
+        if not state.extractions.busy and state.holders.unextracted:
+            state.note(state.settle_extractions())
+        return len(state.pool_cache.stale) + state.device_index.waiting + state.extractions.waiting
+
+
+def until_ready(ask: Callable[[], T], work: Callable[[], object]) -> Steps[T]:
+    """Ask until `NotReady` is no longer raised. Each step between does some ``work``."""
+    while True:
+        try:
+            return ask()
+        except NotReady:
+            work()
+        yield
+
+
+def at_once(steps: Steps[T]) -> T:
+    while True:
+        try:
+            next(steps)
+        except StopIteration as end:
+            return cast("T", end.value)
+
+
+def final_answer(ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
+    """The answer once no work is left, for callers that can wait. ``evaluate`` is `Evaluations.run`."""
+
+    def checked() -> T:
+        if not evaluate(0):
+            answer = ask()
+            if not evaluate(0):
+                return answer
+        raise NotReady(())
+
+    return at_once(until_ready(checked, lambda: evaluate(1000)))
+
+
+def catch_up(state: ClusterState, signatures: Sequence[Signature], asker: str) -> None:
+    """Apply supposed changes to the index. Waiting would not help: each question makes them again."""
+    index = state.device_index
+    at_once(until_ready(lambda: index.require(signatures, asker), lambda: state.note(Changes(index.work()))))

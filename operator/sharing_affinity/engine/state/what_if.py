@@ -1,0 +1,70 @@
+"""Supposes changes of the cluster, and takes them back.
+
+The changes are made in the real state, so a question sees them as a decision would, and nothing is copied.
+They wake no pod. No event may be observed before they are taken back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from sharing_affinity.api import Claim, Pod, TaintRule
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Placed
+from sharing_affinity.locks import DeviceId, Hold
+
+
+class WhatIf:
+    """An undo log. The end of its ``with`` block undoes the changes, the newest first."""
+
+    __slots__ = ("_state", "_undo")
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._undo: list[Callable[[], object]] = []
+
+    def __enter__(self) -> WhatIf:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        while self._undo:
+            self._undo.pop()()
+
+    def keep(self, outer: WhatIf | None = None) -> None:
+        """Let the changes so far last as long as those of ``outer``, or for good."""
+        undo, self._undo = self._undo, []
+        if outer is not None:
+            outer._undo += undo
+
+    def configure(self, **options: Any) -> None:
+        self._undo.append(partial(setattr, self._state, "options", self._state.options))
+        self._state.options = replace(self._state.options, **options)
+
+    def count(self, pod: Pod, node: str) -> str:
+        """Count a pod on a node, or on none. Returns the node on which it counted before."""
+        usage = self._state.usage
+        if (before := usage.placements().get(pod.key, "")) != node:
+            self._undo.append(partial(usage.assign, pod, before))
+            usage.assign(pod, node)
+        return before
+
+    def hold(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
+        """Let a claim hold these devices, and no others. Returns the devices whose holders changed."""
+        self._undo.append(partial(self._place, uid, self._state.ledger.holds_of(uid)))
+        return self._place(uid, holds)
+
+    def _place(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
+        return self._state.touch(self._state.ledger.place(uid, holds))
+
+    def assume(self, placed: Placed) -> None:
+        self._undo += (partial(self._state.release_assumption, write.uid) for write in placed.writes)
+        self._state.assume_placed(placed)
+
+    def add(self, kind: str, view: Pod | Claim | TaintRule, now: float) -> None:
+        """Add an object whose name is not in use."""
+        route = self._state.routes[kind]
+        self._undo.append(partial(route.remove, view.meta.key, now))
+        route.apply(view, now)
