@@ -16,14 +16,14 @@ import structlog
 
 from sharing_affinity import __version__
 
-from . import doctor, node_status, probes
+from . import _command, doctor, node_status, probes
 from .deprecated import commands as deprecated
 from .driver import Driver, DriverOptions, instance_name
 from .hardware import MockDevices, boot_id
 from .kube import AccessError, KubeClient, Login
 from .kubeletplugin.sockets import SocketPathError
 from .logs import configure
-from .profiles import PROFILES, ProfileError, ProfileOptions, find
+from .profiles import ProfileOptions, find
 
 GOOD, BAD_INPUT, NO_ACCESS = 0, 2, 3
 
@@ -38,7 +38,7 @@ def parser() -> argparse.ArgumentParser:
     commands = top.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
     run = commands.add_parser("run", help="publish this node's devices and serve the kubelet")
-    _add_driver(run)
+    _command.add_driver(run)
     _add_node(run)
     add = run.add_argument
     add("--devices", type=_positive, default=2, help="number of devices (default: %(default)s)")
@@ -77,14 +77,14 @@ def parser() -> argparse.ArgumentParser:
     deprecated.add_flags(run)
 
     status = commands.add_parser("status", help="show devices and prepared claims on this node")
-    _add_driver(status)
+    _command.add_driver(status)
     status.add_argument(
         "-o", "--output", choices=["table", "json"], default="table", help="output format (default: table)"
     )
     status.set_defaults(function=_status)
 
     examine = commands.add_parser("doctor", help="find out why the driver does not work on this node")
-    _add_driver(examine)
+    _command.add_driver(examine)
     _add_node(examine)
     examine.add_argument(
         "-o", "--output", choices=["table", "json"], default="table", help="output format (default: table)"
@@ -104,23 +104,6 @@ def main(argv: Sequence[str] | None = None) -> int:
     return code
 
 
-def _add_driver(command: argparse.ArgumentParser) -> None:
-    add, profiles = command.add_argument, ", ".join(sorted(PROFILES))
-    add(
-        "--profile",
-        type=_profile,
-        default=os.environ.get("DRIVER_PROFILE", "nic"),
-        help=f"{profiles}, a Python file, or a module (default: $DRIVER_PROFILE, nic)",
-    )
-    add("--driver-name", metavar="NAME", help="name of the DRA driver (default: the profile's default)")
-    add(
-        "--kubelet-root-dir",
-        type=Path,
-        default=Path("/var/lib/kubelet"),
-        help="the kubelet's --root-dir (default: %(default)s)",
-    )
-
-
 def _add_node(command: argparse.ArgumentParser) -> None:
     add = command.add_argument
     add("--node-name", default=os.environ.get("NODE_NAME"), help="name of this node (default: $NODE_NAME)")
@@ -138,14 +121,6 @@ def _add_node(command: argparse.ArgumentParser) -> None:
     )
 
 
-def _profile(text: str) -> str:
-    try:
-        find(text)
-    except ProfileError as error:
-        raise argparse.ArgumentTypeError(str(error)) from error
-    return text
-
-
 def _positive(text: str) -> int:
     number = int(text)
     if number < 1:
@@ -157,7 +132,7 @@ def _run(arguments: argparse.Namespace) -> int:
     configure(arguments.log_format, arguments.log_level)
     log = structlog.get_logger("affinity_driver")
     if not arguments.node_name:
-        return _error("set --node-name or $NODE_NAME", BAD_INPUT)
+        return _command.fail("set --node-name or $NODE_NAME", BAD_INPUT)
     a = arguments
     options = DriverOptions(
         profile=a.profile,
@@ -186,11 +161,11 @@ def _run(arguments: argparse.Namespace) -> int:
         )
         driver.start()
     except AccessError as error:
-        return _error(error, NO_ACCESS)
+        return _command.fail(error, NO_ACCESS)
     except SocketPathError as error:
-        return _error(error, BAD_INPUT)
+        return _command.fail(error, BAD_INPUT)
     except (OSError, RuntimeError) as error:
-        return _error(f"cannot start: {error}", NO_ACCESS)
+        return _command.fail(f"cannot start: {error}", NO_ACCESS)
     stopping.wait()
     log.info("stopping")
     driver.stop()
@@ -203,31 +178,20 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _status(arguments: argparse.Namespace) -> int:
-    directory, survives = _directory(arguments), find(arguments.profile).survives_reboot
+    directory, survives = _command.directory(arguments), find(arguments.profile).survives_reboot
     hardware = MockDevices(directory / "hardware", boot_id(), survives_reboot=survives)
     return node_status.show(directory, arguments.output, hardware)
 
 
 def _doctor(arguments: argparse.Namespace) -> int:
     if not arguments.node_name:
-        return _error("set --node-name or $NODE_NAME", BAD_INPUT)
-    directory, kind_class = _directory(arguments).absolute(), find(arguments.profile).name
+        return _command.fail("set --node-name or $NODE_NAME", BAD_INPUT)
+    directory, kind_class = _command.directory(arguments).absolute(), find(arguments.profile).name
     findings = doctor.examine(
         directory, arguments.cdi_dir.absolute(), kind_class, arguments.node_name, lambda: _api(arguments)
     )
     return doctor.show(list(findings), arguments.output)
 
 
-def _directory(arguments: argparse.Namespace) -> Path:
-    """The driver's folder; its name is the driver's name."""
-    name = arguments.driver_name or find(arguments.profile).driver
-    return Path(arguments.kubelet_root_dir) / "plugins" / name
-
-
 def _api(arguments: argparse.Namespace) -> KubeClient:
     return KubeClient(Login(arguments.kubeconfig, arguments.context))
-
-
-def _error(message: object, code: int) -> int:
-    print(f"affinity-driver: {message}", file=sys.stderr)
-    return code

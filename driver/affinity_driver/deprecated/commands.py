@@ -7,6 +7,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
+from affinity_driver import _command
+
 from .fence import DRIVERS, Fence
 from .probe import probe
 
@@ -27,20 +29,19 @@ def parse(words: Sequence[str]) -> argparse.Namespace | None:
 
 def parser() -> argparse.ArgumentParser:
     # Imported here, so that a driver which runs today's commands loads none of this.
-    from affinity_driver import cli
     from sharing_affinity.cli import CommandError, extractors
 
     from .sidecar import command as sidecar
 
     def run_probe(arguments: argparse.Namespace) -> int:
         instance = os.environ.get("POD_UID")
-        return probe(cli._directory(arguments), arguments.timeout, instance, arguments.registered)
+        return probe(_command.directory(arguments), arguments.timeout, instance, arguments.registered)
 
     def run_extractors(arguments: argparse.Namespace) -> int:
         try:
             return extractors.run(arguments)
         except CommandError as error:
-            return cli._error(error, error.code)
+            return _command.fail(error, error.code)
 
     top = argparse.ArgumentParser(prog="affinity-driver")
     commands = top.add_subparsers(dest="command", required=True, metavar="COMMAND")
@@ -48,7 +49,7 @@ def parser() -> argparse.ArgumentParser:
     extractors.add_parser(commands)
     commands.choices["extractors"].set_defaults(function=run_extractors)
     probing = commands.add_parser("probe", description="Call the driver through its own sockets.")
-    cli._add_driver(probing)
+    _command.add_driver(probing)
     probing.add_argument("--timeout", type=float, default=5.0, help="seconds (default: %(default)s)")
     probing.add_argument("--registered", action="store_true", help="the kubelet must have accepted it")
     probing.set_defaults(function=run_probe)

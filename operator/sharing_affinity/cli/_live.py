@@ -8,7 +8,8 @@ from dataclasses import replace
 from typing import Any
 
 from sharing_affinity.api import parse_pod
-from sharing_affinity.cli import _access, simulate
+from sharing_affinity.cli import _access
+from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.inspection import leadership, offline
 from sharing_affinity.inspection.offline import Simulation
@@ -35,7 +36,7 @@ async def load(
         learnt = replace(learnt, fence_settle=0.0)  # nobody waits for a taint
     learnt = await leadership.for_server(client, learnt or Options(fence_settle=0.0))
     nodes = offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
-    simulation = of_objects([*sight.objects, *nodes], simulate.options_of(args, learnt), client.server_time)
+    simulation = of_objects([*sight.objects, *nodes], options_of(args, learnt), client.server_time)
     simulation.outage = leadership.outage(leader)
     return namespace, simulation, _access.as_json(sight)
 

@@ -9,7 +9,8 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from sharing_affinity.api.unseen import marker
-from sharing_affinity.cli import _access, simulate
+from sharing_affinity.cli import _access
+from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.engine import Options
 from sharing_affinity.inspection import leadership, offline
 from sharing_affinity.inspection.simulation import JSON, Simulation
@@ -31,7 +32,7 @@ _MEANS = {
 def load(args: argparse.Namespace) -> Simulation:
     """Read the files and the cluster, and print the warnings. Raises `CommandError`."""
     documents = read(args.filename, args.recursive)
-    simulate.options_of(args)  # a wrong flag needs no cluster
+    options_of(args)  # a wrong flag needs no cluster
     for document in documents if args.namespace else ():
         if document.raw["kind"] in NAMESPACED and _namespace(document, args.namespace) != args.namespace:
             raise InputError([document.describe("metadata.namespace", f"differs from -n {args.namespace}")])
@@ -50,7 +51,7 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         warn(["cannot read the operator's Lease: its state and settings are unknown"])
     # The answer is the state after all waiting.
     learnt = replace((leader.options if leader else None) or Options(), fence_settle=0.0)
-    options = simulate.options_of(args, await leadership.for_server(client, learnt))
+    options = options_of(args, await leadership.for_server(client, learnt))
     sight = await snapshot.look(client, kinds.ESSENTIAL, namespace)
     _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
     stored, unseen = sight.objects, list(sight.unseen)

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
+from sharing_affinity.cli._engine_options import options_of as options_of
 from sharing_affinity.command_errors import GOOD
 
 _EPILOG = """\
@@ -78,33 +79,6 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
     _arguments.add_rule_fences(parser)
     _preemption.add_mode(parser)
     _arguments.add_kubernetes_version(parser)
-
-
-def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
-    """The engine's options: the flags, over those ``learnt`` from an operator. Offline, nothing waits."""
-    from dataclasses import replace
-
-    from sharing_affinity.api.gates import parse_gates
-    from sharing_affinity.cli import _preemption
-    from sharing_affinity.cli._arguments import scoring_options
-    from sharing_affinity.engine import Options
-    from sharing_affinity.manifests.documents import InputError
-
-    try:
-        given: dict[str, Any] = parse_gates(args.feature_gates)
-    except ValueError as error:
-        raise InputError([str(error)]) from None
-    if args.scheduler_names is not None:
-        given["scheduler_names"] = frozenset(filter(None, args.scheduler_names.split(",")))
-    if args.extractor_errors is not None:
-        given["withhold_failing"] = args.extractor_errors == "withhold"
-    if args.rule_fences:
-        given["rule_fences"] = True
-    if version := vars(args).get("kubernetes_version"):
-        given["kubernetes_version"] = version
-    given |= scoring_options(args) | _preemption.options(args)
-    given["ranked"] = vars(args).get("output") == "wide"
-    return replace(learnt or Options(fence_settle=0.0), **given)
 
 
 def load_files(args: argparse.Namespace, options: Any) -> Any:
