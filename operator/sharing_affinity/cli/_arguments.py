@@ -39,6 +39,38 @@ def add_files(parser: argparse.ArgumentParser, what: str, required: bool = True)
     add_recursive(parser)
 
 
+def add_manifests(parser: argparse.ArgumentParser, what: str) -> None:
+    """Add the flags for files and kustomizations. Both add to ``filename``, so their order counts."""
+    add_files(parser, what, required=False)
+    parser.add_argument(
+        "-k",
+        "--kustomize",
+        dest="filename",
+        action="append",
+        type=_kustomization,
+        default=[],
+        metavar="DIR",
+        help="read the output of `kubectl kustomize DIR` like a file of -f; needs kubectl (repeatable, also "
+        "beside -f)",
+    )
+
+
+def _kustomization(text: str) -> str:
+    from sharing_affinity.manifests.kustomize import Rendered
+
+    if not text:
+        raise argparse.ArgumentTypeError("must be a directory with a kustomization.yaml")
+    return Rendered.of(text)
+
+
+def require_files(args: argparse.Namespace) -> None:
+    """Raise `CommandError` if the flags of `add_manifests` name no input."""
+    from sharing_affinity.command_errors import CommandError
+
+    if not args.filename:
+        raise CommandError("no input; use -f FILE or -k DIR")
+
+
 def add_recursive(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-R", "--recursive", action="store_true", help="read subdirectories, too")
 

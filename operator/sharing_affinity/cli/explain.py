@@ -66,7 +66,7 @@ def arrange(argv: Sequence[str]) -> list[str]:
     """The pod first: ``-f FILE... pod NAME`` would take the pod for a file."""
     words = list(argv)
     for at, word in enumerate(words):
-        if word in KINDS or word.partition("/")[0] in KINDS:
+        if word.partition("/")[0] in KINDS and words[at - 1 : at] not in (["-k"], ["--kustomize"]):
             end = at + 1
             if word in KINDS:
                 while end < len(words) and not words[end].startswith("-"):

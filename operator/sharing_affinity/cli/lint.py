@@ -35,7 +35,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "taints are checked. SharingAffinityNodeGroups are checked against their schema.",
         epilog=_EPILOG,
     )
-    _arguments.add_files(parser, "slices to check")
+    _arguments.add_manifests(parser, "slices to check")
     _arguments.add_rule_fences(parser)
     _arguments.add_kubernetes_version(parser, with_cluster=False)
     parser.add_argument(
@@ -68,10 +68,12 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.api import names
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
+    from sharing_affinity.cli import _arguments
     from sharing_affinity.manifests import kinds
     from sharing_affinity.manifests.documents import read
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
+    _arguments.require_files(args)
     # A wrong apiVersion of our own kinds is a finding.
     ours = (*EXTRACTOR_KINDS, names.NODE_GROUP_KIND)
     documents = kinds.of_interest(read(args.filename, args.recursive), any_version=ours)

@@ -49,7 +49,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="print again after each change; json: one line each, yaml: one document each",
     )
     _arguments.add_output(parser, wide="adds the driver and all claims")
-    _arguments.add_files(parser, "read these files instead of a cluster", required=False)
+    _arguments.add_manifests(parser, "read these files instead of a cluster")
     _arguments.add_rule_fences(parser)
     _arguments.add_kubernetes_version(parser)
     _arguments.add_cluster(parser)

@@ -37,7 +37,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="check a cluster before an install, an upgrade or a new driver",
         description="Check a cluster before an install or upgrade: Kubernetes version, feature gates, your "
         "permissions, rules and quotas that would stop the pods, container runtimes, and claims that the "
-        "admission policies refuse. With -f, list each workload that would wait if the "
+        "admission policies refuse. With -f or -k, list each workload that would wait if the "
         "SharingAffinityDrivers of the files existed, with the remedy. Nothing is changed.",
         epilog=_EPILOG,
     )
@@ -56,11 +56,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="check the pods of this output of helm template or kubectl kustomize; - for standard input; "
         "repeatable (default: the pods of the default install)",
     )
-    _arguments.add_files(
+    _arguments.add_manifests(
         parser,
         "check these SharingAffinityDrivers instead of an install; DeviceClasses and ResourceClaimTemplates "
         "beside them count as applied",
-        required=False,
     )
     parser.add_argument(
         "--scheduler-names",

@@ -14,6 +14,7 @@ _EPILOG = """\
 examples:
   sharing-affinity simulate -f examples/nic-subnet.yaml
   sharing-affinity simulate -R -f manifests/
+  sharing-affinity simulate -f nodes.yaml -k overlays/production
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
   sharing-affinity simulate --cluster -f new.yaml --lock-preemption=evict
 
@@ -33,7 +34,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "operator.",
         epilog=_EPILOG,
     )
-    _arguments.add_files(parser, "objects to read")
+    _arguments.add_manifests(parser, "objects to read")
     parser.add_argument(
         "--cluster",
         action="store_true",
@@ -61,7 +62,7 @@ def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
     """Add the flags of a command that decides on files, or on a cluster with the settings of its operator."""
     from sharing_affinity.cli import _arguments
 
-    _arguments.add_files(parser, "read these files instead of a cluster", required=False)
+    _arguments.add_manifests(parser, "read these files instead of a cluster")
     add_engine(parser)
     parser.set_defaults(scheduler_names=None, extractor_errors=None)
     _arguments.add_lease(parser)
@@ -94,11 +95,13 @@ def load_files(args: argparse.Namespace, options: Any) -> Any:
 
 
 def run(args: argparse.Namespace) -> int:
+    from sharing_affinity.cli import _arguments
     from sharing_affinity.cli._printing import formats, plans, rankings
     from sharing_affinity.engine import Placed
     from sharing_affinity.inspection import controller_manager, foresight, offline
     from sharing_affinity.manifests.documents import warn
 
+    _arguments.require_files(args)
     if args.cluster:
         from sharing_affinity.cli import _what_if
 

@@ -6,10 +6,11 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject
-from sharing_affinity.manifests import naming, parsing, sources
+from sharing_affinity.manifests import kustomize, naming, parsing, sources
 from sharing_affinity.manifests.errors import InputError as InputError
 from sharing_affinity.manifests.lines import Lines
 from sharing_affinity.manifests.yaml_values import Parsed, Repeated, TextError
@@ -72,7 +73,15 @@ def read(files: Iterable[str], recursive: bool = False) -> list[Document]:
 
     Raises :class:`InputError`.
     """
-    return parse(sources.read(files, recursive))
+    arguments = list(files)
+    paths = [Path(argument) for argument in arguments if not isinstance(argument, kustomize.Rendered)]
+    if recursive and arguments and not paths:
+        raise InputError(["-R applies only to the directories of -f; a kustomization lists its own files"])
+    texts = sources.read(arguments, recursive)
+    for folder in filter(Path.is_dir, paths):
+        unread = (folder.rglob if recursive else folder.glob)(kustomize.BARE_NAME)
+        warn(f"{file}: {kustomize.left_out(file.name, str(file))}" for file in unread if file.is_file())
+    return parse(texts)
 
 
 def parse(texts: Iterable[sources.Source]) -> list[Document]:
@@ -128,6 +137,10 @@ def _unwrapped(values: Iterable[Document]) -> list[Document]:
     documents: list[Document] = []
     problems: dict[str, str] = {}
     for value in values:
+        if kind := kustomize.kind_of(value.raw, value.file):
+            # At once, because the patches beside it often end the command.
+            warn([f"{value.locate()}: {kustomize.left_out(kind, value.file)}"])
+            continue
         try:
             documents.extend(_objects(value))
         except InputError as error:

@@ -36,7 +36,7 @@ _WITHOUT_BEARING: Final = frozenset(
     APIService Certificate CertificateSigningRequest ClusterIssuer ClusterRole ClusterRoleBinding
     ClusterTrustBundle ConfigMap ControllerRevision CustomResourceDefinition EndpointSlice Endpoints Event
     FlowSchema GRPCRoute Gateway GatewayClass HTTPRoute HorizontalPodAutoscaler IPAddress Ingress IngressClass
-    Issuer Kustomization Lease MutatingWebhookConfiguration NetworkAttachmentDefinition NetworkPolicy
+    Issuer Lease MutatingWebhookConfiguration NetworkAttachmentDefinition NetworkPolicy
     PodMonitor PodTemplate PriorityLevelConfiguration PrometheusRule ResourcePoolStatusRequest Role
     RoleBinding Secret ServiceAccount ServiceCIDR ServiceMonitor SharingAffinityPool ValidatingAdmissionPolicy
     ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration VolumeAttributesClass VolumeSnapshot

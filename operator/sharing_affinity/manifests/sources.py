@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import codecs
 import glob
+import io
 import re
 import sys
 from collections.abc import Iterable, Iterator
@@ -15,6 +16,7 @@ from typing import IO, Final, NamedTuple
 
 from sharing_affinity.manifests import limits
 from sharing_affinity.manifests.errors import InputError
+from sharing_affinity.manifests.kustomize import Rendered
 
 _EXTENSIONS: Final = (".json", ".yaml", ".yml")
 _PIECE: Final = 1 << 20
@@ -30,7 +32,10 @@ class Source(NamedTuple):
 
 
 def read(arguments: Iterable[str], recursive: bool = False) -> list[Source]:
-    """Read files, directories, patterns, and standard input for ``-``. Raises :class:`InputError`."""
+    """Read files, directories, patterns, standard input for ``-``, and what is `Rendered`.
+
+    Raises :class:`InputError`.
+    """
     contents: list[tuple[str, bytearray]] = []
     problems: list[str] = []
     allowance = _Allowance()
@@ -41,7 +46,7 @@ def read(arguments: Iterable[str], recursive: bool = False) -> list[Source]:
             problems.append(f"{file}: {error.strerror or error}")
     if problems:
         raise InputError(problems)
-    return [Source(file, _decoded(content)) for file, content in contents]
+    return [Source(str(file), _decoded(content)) for file, content in contents]
 
 
 def files(arguments: Iterable[str], recursive: bool) -> list[str]:
@@ -56,7 +61,7 @@ def files(arguments: Iterable[str], recursive: bool) -> list[str]:
 
 
 def _files(argument: str, recursive: bool) -> Iterator[str]:
-    if argument == "-":
+    if argument == "-" or isinstance(argument, Rendered):
         yield argument
     elif argument.startswith(("http://", "https://")):
         raise OSError("URLs are not read. Download the file, or pipe it to -f -")
@@ -97,6 +102,8 @@ class _Allowance:
     def read(self, file: str) -> bytearray:
         if file == "-":
             return self._read(file, sys.stdin.buffer)
+        if isinstance(file, Rendered):
+            return self._read(file, io.BytesIO(file.output()))
         self._check(file, Path(file).stat().st_size)
         with Path(file).open("rb") as stream:
             return self._read(file, stream)

@@ -177,7 +177,6 @@ def test_mistakes_are_reported_with_their_line(cli: Cli, text: str, expected: st
 @pytest.mark.parametrize(
     "other",
     [
-        {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": []},
         {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"generateName": "r-"}},
         {"apiVersion": "resource.k8s.io/v1alpha3", "kind": "ResourcePoolStatusRequest", "metadata": {}},
         {"apiVersion": "v1", "kind": "PodList", "items": None},
