@@ -270,3 +270,56 @@ def test_the_table_has_only_what_the_pending_pods_use_and_the_flag_sets_the_name
     assert "subnet=red" in done.stdout
     assert "old-" not in done.stdout
     assert "subnet=blue" not in done.stdout
+
+
+def runtime_class(stage, **fields):
+    head = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": stage.namespace}}
+    return {**head, "handler": "kata", **fields}
+
+
+def test_a_runtime_class_of_the_cluster(stage):
+    sandbox, taint = {"sandbox": stage.tag}, {"key": "sandbox", "effect": "NoSchedule"}
+    stage.publish(stage.node("a"), ["eth1"])
+    stage.publish(chosen := stage.node("b", labels=sandbox, taints=[taint]), ["eth1"])
+    cpu = stage.cluster.request("GET", f"/api/v1/nodes/{chosen}")["status"]["allocatable"]["cpu"]
+    scheduling = {"nodeSelector": sandbox, "tolerations": [{"key": "sandbox", "operator": "Exists"}]}
+    kata = runtime_class(stage, scheduling=scheduling, overhead={"podFixed": {"cpu": f"{int(cpu) * 400}m"}})
+    stage.play(kata, *stage.templates("blue"))
+    use = {"runtimeClassName": stage.namespace}
+
+    pods, _, warnings = stage.play(
+        workload("Deployment", "web", "blue", use, replicas=3),
+        workload("DaemonSet", "agent", "blue", use),
+        workload("Job", "conflict", "blue", {**use, "nodeSelector": {"sandbox": "no"}}),
+        workload("Job", "overhead", "blue", {**use, "overhead": {"cpu": "1m"}}),
+        workload("Job", "unknown", "blue", {"runtimeClassName": "unknown"}),
+    )
+
+    assert pods == {("web", True): 2, ("web", False): 1, ("agent", False): 1}
+    assert {pod["spec"].get("nodeName") for pod in stage.pods()} == {chosen, None}
+    assert warnings.count("the API server refuses the pod") == 3
+    for role, listed in (("view", False), ("admin", True)):
+        caller = stage.caller(f"only-{role}", role=f"sharing-affinity-{role}")
+        _, warnings = stage.predict(workload("Job", "job", "blue", use), caller=caller)
+        assert ("cannot list runtimeclasses.node.k8s.io" not in warnings) == listed
+        assert (f"RuntimeClass {stage.namespace} is not known" not in warnings) == listed
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "left"),
+    [
+        ("Deployment", {"replicas": 4}, 3),
+        ("Deployment", {"replicas": 2, "strategy": {"type": "Recreate"}}, 0),
+        ("StatefulSet", {"replicas": 2}, 1),
+    ],
+)
+def test_a_rollout_to_pods_that_are_refused(stage, kind, spec, left):
+    stage.publish(stage.node("a"), ["eth1"])
+    stage.play(*stage.templates("blue"), workload(kind, "web", "blue", **spec))
+    changed = workload(kind, "web", "blue", {"runtimeClassName": "unknown"}, **spec)
+
+    content, _ = stage.predict(changed)
+
+    assert sum(claim["namespace"] == stage.namespace for claim in content["claims"]) == left
+    assert stage.play(changed)[0] == {}
+    eventually("the old pods", lambda: len(stage.pods()) == left)

@@ -184,6 +184,12 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - node.k8s.io
+  resources:
+  - runtimeclasses
+  verbs:
+  - list
+- apiGroups:
   - rbac.authorization.k8s.io
   resourceNames:
   - sharing-affinity-operator

@@ -22,9 +22,11 @@ from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import Kind
 
 _PRIORITIES = Kind("PriorityClass", VERSIONS["PriorityClass"], "priorityclasses")
+_RUNTIMES = Kind("RuntimeClass", VERSIONS["RuntimeClass"], "runtimeclasses")
 _MEANS = {
     kinds.TEMPLATES.kind: "only the templates of the files are known",
     _PRIORITIES.kind: "only the PriorityClasses of the files are known",
+    _RUNTIMES.kind: "only the RuntimeClasses of the files are known",
     **dict.fromkeys(WORKLOADS, "a changed template is noticed only by its claims"),
 }
 
@@ -57,14 +59,21 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     stored, unseen = sight.objects, list(sight.unseen)
     if kinds.NODES in unseen:
         stored += offline.nodes_of_slices(stored)
-    further = [*kinds.ADVISORY, kinds.TEMPLATES, _PRIORITIES, *_workload_kinds(documents, namespace)]
+    further = [
+        *kinds.ADVISORY,
+        kinds.TEMPLATES,
+        _PRIORITIES,
+        _RUNTIMES,
+        *_workload_kinds(documents, namespace),
+    ]
     lists = await asyncio.gather(*(_listed(client, kind, namespace) for kind in further))
     for kind, objects in zip(further, lists, strict=True):
         stored += objects or []
         if objects is None:
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
-    simulation = offline.build(documents, options, namespace, stored, client.server_time)
+    unlisted = {kind.kind for kind in unseen}
+    simulation = offline.build(documents, options, namespace, stored, client.server_time, unlisted)
     warn(simulation.warnings)
     _access.warn(_access.as_json(replace(sight, unseen=tuple(k for k in unseen if k.kind not in _MEANS))))
     warn(dict.fromkeys(f"cannot list {k.resource}: {_MEANS[k.kind]}" for k in unseen if k.kind in _MEANS))

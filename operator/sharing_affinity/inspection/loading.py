@@ -6,7 +6,7 @@ A mistake in a file is an error. An invalid object of a cluster is left out, as 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Final
 
@@ -34,7 +34,7 @@ from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
 from sharing_affinity.manifests.new_pods import PodDefaults
 
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
-_NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "PriorityClass")
+_NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "PriorityClass", "RuntimeClass")
 
 
 def load(
@@ -62,12 +62,14 @@ def build(
     namespace: str = "",
     stored: Iterable[JSON] | None = None,
     now: float = 0.0,
+    unlisted: Collection[str] = (),
 ) -> Simulation:
     """Create an engine with the objects of an `Inventory`, and the pods and claims that controllers add.
 
     ``now`` is the time in the cluster of ``stored``. By default, its youngest pod was just created.
+    ``unlisted`` are the kinds that the caller may not list there.
     """
-    loader = _Loader(Inventory(documents, namespace or "default", stored), options)
+    loader = _Loader(Inventory(documents, namespace or "default", stored, unlisted), options)
     return loader.load(now)
 
 
@@ -86,7 +88,7 @@ class _Loader:
 
     def load(self, now: float) -> Simulation:
         inventory, simulation = self._inventory, self._simulation
-        for document in inventory.objects.values():
+        for document in list(inventory.objects.values()):
             try:
                 self._take(document)
             except BadObject as error:
@@ -135,6 +137,10 @@ class _Loader:
             if document.origin:
                 spec = Reader.document_of(raw, kind).obj("spec")
                 raw = {**raw, "spec": self._defaults.spec(document, spec)}
+                if identity_of(raw) in self._inventory.new_pods:
+                    if self._is_refused(document, spec):
+                        return
+                    raw["spec"] = self._defaults.runtime_classes.applied(raw["spec"])
             self._pods.append(pod := parse_pod(raw))
             unknown = pod.unsupported
         elif kind == "ResourceClaim":
@@ -156,6 +162,15 @@ class _Loader:
                 unknown = view.unsupported
         for path in unknown:
             self._inventory.notes.add(document, path, _UNKNOWN_FIELD)
+
+    def _is_refused(self, pod: Document, spec: Reader) -> bool:
+        """Note what admission says about a new pod. A refused pod leaves the inventory."""
+        verdict = self._defaults.runtime_classes.judge(spec)
+        if verdict.problem:
+            self._inventory.notes.add(pod, verdict.path, verdict.problem)
+        if verdict.refused:
+            del self._inventory.objects[identity_of(pod.raw)]
+        return verdict.refused
 
     def _fits_schema(self, document: Document) -> bool:
         """Check a node group as the API server would, and note its mistakes."""

@@ -3,7 +3,7 @@ UID."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
@@ -25,18 +25,26 @@ class Inventory:
 
     ``stored`` are the objects of a cluster. With them, documents are applied as by ``kubectl apply``. Without
     them, a later document replaces an earlier one. ``namespace`` is for objects that name none.
+    ``unlisted`` are the kinds that ``stored`` lacks, because the caller may not list them.
     """
 
     def __init__(
-        self, documents: Iterable[Document], namespace: str = "default", stored: Iterable[JSON] | None = None
+        self,
+        documents: Iterable[Document],
+        namespace: str = "default",
+        stored: Iterable[JSON] | None = None,
+        unlisted: Collection[str] = (),
     ) -> None:
         self.objects: dict[Identity, Document] = {}
         self.changed: dict[Identity, JSON | None] = {}
         """What is applied, and no part of a dump, each with the stored object that it changes. Without a
         cluster, these are only workloads."""
+        self.new_pods: set[Identity] = set()
+        """The pods of the files that have not passed admission yet."""
         self.problems: list[str] = []
         self.notes = Notes()
         self.is_cluster = stored is not None
+        self.unlisted = unlisted
         self._namespace = namespace
         for raw in stored or ():
             self.objects[identity_of(raw)] = Document(raw)
@@ -93,6 +101,11 @@ class Inventory:
                 self.notes.add(document, field, problem)
                 return
         else:
+            # Admission sets the priority, so each pod of a dump has one.
+            if identity[0] == "Pod" and (is_manifest or "priority" not in (raw.get("spec") or {})):
+                self.new_pods.add(identity)
+            else:
+                self.new_pods.discard(identity)
             raw = applying.created(raw, self._now) if self.is_cluster else raw
             raw["metadata"]["uid"] = raw["metadata"].get("uid") or naming.uid("/".join(identity))
             if before is not None and before.raw != raw:

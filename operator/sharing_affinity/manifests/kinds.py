@@ -21,6 +21,7 @@ _READ: Final = {
     "v1": "Node Namespace Pod Service PersistentVolume PersistentVolumeClaim",
     "apps/v1": "Deployment ReplicaSet StatefulSet DaemonSet",
     "batch/v1": "Job",
+    "node.k8s.io/v1": "RuntimeClass",
     "policy/v1": "PodDisruptionBudget",
     "scheduling.k8s.io/v1": "PriorityClass",
     "scheduling.k8s.io/v1beta1": "PodGroup",
@@ -48,7 +49,6 @@ _NOT_PLAYED: Final = {
     "ReplicationController": "left out; to place its pods, write it as a ReplicaSet",
     "LimitRange": "left out, so pods do not get its default requests",
     "ResourceQuota": "left out, so it refuses no pod or claim",
-    "RuntimeClass": "left out, so pods do not get its overhead, node selector and tolerations",
     "MutatingAdmissionPolicy": "left out, so it changes no object",
     "MutatingAdmissionPolicyBinding": "left out, so it changes no object",
 }
@@ -67,7 +67,7 @@ def select(documents: Iterable[Document], notes: Notes, *, placing: bool = False
                 )
             yield document
         elif kind in _NOT_PLAYED:
-            if placing and (kind != "RuntimeClass" or document.raw.keys() & {"overhead", "scheduling"}):
+            if placing:
                 notes.add(document, "", _NOT_PLAYED[kind])
         elif kind not in _WITHOUT_BEARING:
             path, hint = _mistake(kind, version)

@@ -11,12 +11,13 @@ from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.inventory import Inventory
 from sharing_affinity.manifests.notes import Notes
+from sharing_affinity.manifests.runtime_classes import RuntimeClasses
 
 _SYSTEM_PRIORITIES: Final = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
 _FIELDS: Final = (
     "affinity", "containers", "initContainers", "nodeName", "nodeSelector", "priorityClassName",
-    "resourceClaims", "resources", "schedulerName", "schedulingGates", "schedulingGroup", "tolerations",
-    "topologySpreadConstraints", "volumes",
+    "resourceClaims", "resources", "runtimeClassName", "schedulerName", "schedulingGates", "schedulingGroup",
+    "tolerations", "topologySpreadConstraints", "volumes",
 )  # fmt: skip
 
 
@@ -25,6 +26,7 @@ class PodDefaults:
 
     def __init__(self, inventory: Inventory) -> None:
         self._notes = inventory.notes
+        self.runtime_classes = RuntimeClasses(inventory)
         self._classes: dict[str, JSON] = {name: {"priority": n} for name, n in _SYSTEM_PRIORITIES.items()}
         defaults = []
         for document in inventory.of_kind("PriorityClass"):

@@ -5,6 +5,8 @@ Only missing pods are made. If a manifest changes a workload of a dump or a clus
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from sharing_affinity.manifests import kinds, limits
 from sharing_affinity.manifests.inventory import Inventory
 from sharing_affinity.manifests.new_pods import PodDefaults
@@ -25,10 +27,25 @@ def plans(inventory: Inventory, defaults: PodDefaults) -> list[Plan]:
             workload = Workload(document, surroundings)
             if workload.is_idle:
                 continue
-            plan = CONTROLLERS[workload.kind](workload)
+            plan = _admitted(workload, CONTROLLERS[workload.kind](workload))
             if total + plan.count > limits.PODS:
                 problem = f"too many pods: all workloads together may make {limits.PODS:,}"
                 raise workload.spec.fail("parallelism" if workload.kind == "Job" else "replicas", problem)
             total += plan.count
             found.append(plan)
     return found
+
+
+def _admitted(workload: Workload, plan: Plan) -> Plan:
+    """The plan, or what is left of it if the API server refuses the new pods."""
+    verdict = workload.surroundings.defaults.runtime_classes.judge(workload.template.obj("spec"))
+    if not plan.count or not verdict.problem:
+        return plan
+    workload.surroundings.inventory.notes.add(workload.document, verdict.path, verdict.problem)
+    if not verdict.refused:
+        return plan
+    # A rollout still deletes the old pods that it can spare.
+    running = [pod for pod in plan.old if pod.node_name]
+    spared = running[: max(plan.unavailable - (plan.count - len(running)), 0)]
+    surplus = [*plan.surplus, *(pod for pod in plan.old if not pod.node_name), *spared]
+    return replace(plan, count=0, new=(), old=[], surplus=surplus)

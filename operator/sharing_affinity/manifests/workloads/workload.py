@@ -213,7 +213,9 @@ class Workload:
                 {"apiVersion": kinds.VERSIONS[owner.kind], **owner._asdict(), "controller": True}
             ],
         }
-        raw = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": self.pod_spec | (spec or {})}
+        # Only now, because controllers see the template without its RuntimeClass.
+        admitted = self.surroundings.defaults.runtime_classes.applied(self.pod_spec | (spec or {}))
+        raw = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": admitted}
         return self.part("spec.template", raw)
 
     def part(self, path: str, raw: JSON) -> Document:
