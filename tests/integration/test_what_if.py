@@ -166,13 +166,15 @@ def test_a_new_driver_and_all_kinds_of_workloads(stage):
     pods, locks, warnings = stage.play(driver, *manifests)
 
     counts = {"web": 3, "set": 1, "db": 2, "agent": 2, "batch": 2}
-    assert (pods, locks, warnings) == ({(name, True): n for name, n in counts.items()}, ["blue", "blue"], "")
+    assert (pods, locks) == ({(name, True): n for name, n in counts.items()}, ["blue", "blue"])
+    (warning,) = warnings.splitlines()
+    assert f"Job {stage.namespace}/later: spec.suspend: " in warning
     nodes = stage.folder / "nodes.yaml"
     nodes.write_text(stage.cluster.kubectl("get", "nodes", "-o", "yaml"))
     made = offline.build(read([str(stage.file), str(nodes)]), Options()).every_pod.values()
     assert sorted(map(likeness, made)) == sorted(likeness(parse_pod(pod)) for pod in stage.pods())
 
-    assert stage.play(driver, *manifests) == ({}, locks, "")
+    assert stage.play(driver, *manifests) == ({}, locks, warnings)
     assert stage.play(workload("Job", "other", "red"))[0] == {("other", False): 1}
 
     dump = stage.folder / "dump.yaml"
@@ -241,7 +243,7 @@ def test_what_apply_keeps(stage):
         workload("Deployment", "web", "", shared, replicas=0),
         {**picky, "spec": {**picky["spec"], "replicas": 0}},
     ]
-    assert stage.play(*none, workload("Job", "job", "blue", suspend=True)) == ({}, [], "")
+    assert stage.play(*none, workload("Job", "job", "blue", suspend=True))[:2] == ({}, [])
 
 
 def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):

@@ -69,7 +69,6 @@ def running(name, owner, phase="Running", node="node-a", **labels):
         ("Deployment", {}, ["w-*-*"]),
         ("Deployment", {"replicas": 3}, ["w-*-*"] * 3),
         ("Deployment", {"replicas": 0}, []),
-        ("Deployment", {"paused": True}, []),
         ("ReplicaSet", {"replicas": 2}, ["w-*"] * 2),
         ("StatefulSet", {"replicas": 2}, ["w-0", "w-1"]),
         ("StatefulSet", {"replicas": 2, "ordinals": {"start": 9}}, ["w-10", "w-9"]),
@@ -78,7 +77,6 @@ def running(name, owner, phase="Running", node="node-a", **labels):
         ("Job", {"completions": 5}, ["w-*"]),
         ("Job", {"parallelism": 3}, ["w-*"] * 3),
         ("Job", {"parallelism": 3, "completions": 2}, ["w-*"] * 2),
-        ("Job", {"parallelism": 3, "suspend": True}, []),
         ("Job", {"parallelism": 2, "completions": 5, "completionMode": "Indexed"}, ["w-0-*", "w-1-*"]),
     ],
 )
@@ -86,6 +84,14 @@ def test_the_pods_of_a_manifest(pods, kind, spec, expected):
     found = pods(*BASE, workload(kind, "w", "a", **spec))
     assert shapes(found) == expected
     assert set(found.values()) <= {"node-a"}
+
+
+@pytest.mark.parametrize(("kind", "field"), [("Job", "suspend"), ("Deployment", "paused")])
+def test_a_stopped_workload_makes_no_pods_and_is_named(cli, kind, field):
+    simulation = offline.load([cli.file(*BASE, workload(kind, "w", "a", **{field: True}))], Options())
+    (warning,) = simulation.warnings
+    assert not simulation.pods
+    assert re.search(f"{kind} default/w: spec.{field}: .* makes no pods", warning)
 
 
 def test_thousands_of_replicas_have_different_names_and_claims(cli):

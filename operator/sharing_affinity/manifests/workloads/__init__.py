@@ -41,7 +41,7 @@ def _admitted(workload: Workload, plan: Plan) -> Plan:
     verdict = workload.surroundings.defaults.runtime_classes.judge(workload.template.obj("spec"))
     if not plan.count or not verdict.problem:
         return plan
-    workload.surroundings.inventory.notes.add(workload.document, verdict.path, verdict.problem)
+    workload.note(verdict.path, verdict.problem)
     if not verdict.refused:
         return plan
     # A rollout still deletes the old pods that it can spare.

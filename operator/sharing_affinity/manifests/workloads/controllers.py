@@ -94,6 +94,7 @@ def _deployment(workload: Workload) -> Plan:
     owner = same or Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
     plan = _replicas(workload, owner, {REVISION: owner.name.rpartition("-")[2]}, current)
     if paused and not sets and not pods:
+        workload.note("spec.paused", "a new Deployment makes no pods while it is paused")
         return replace(plan, count=0, new=())
     strategy = workload.spec.obj("strategy")
     if strategy.text("type") == "Recreate":
@@ -239,6 +240,8 @@ def _job(workload: Workload) -> Plan:
             workload.document, "spec.managedBy", "its pods are left out"
         )
         wanted = len(pods)
+    if not ended and spec.flag("suspend"):
+        workload.note("spec.suspend", "a suspended Job makes no pods; to place them, set the field to false")
     if ended or spec.flag("suspend"):
         wanted = 0
     labels: dict[str, str] = {}

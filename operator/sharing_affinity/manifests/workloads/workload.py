@@ -125,6 +125,10 @@ class Workload:
             problem = "must select the labels of the template, or the API server refuses the object"
             inventory.notes.add(document, "spec.selector", problem)
 
+    def note(self, path: str, problem: str) -> None:
+        """Warn of a field of the workload."""
+        self.surroundings.inventory.notes.add(self.document, path, problem)
+
     def view(self, spec: JSON) -> Pod:
         """A pod with this spec. A problem is one of the template."""
         try:
