@@ -25,3 +25,14 @@ def workload(kind, name, claim_template, pod=None, **spec):
         "metadata": {"name": name},
         "spec": {**selector, "template": {"metadata": {"labels": {"app": name}}, "spec": pod_spec}, **spec},
     }
+
+
+def autoscaler(kind, name, minimum, maximum, version="apps/v1"):
+    """A HorizontalPodAutoscaler with the name of its target."""
+    target = {"apiVersion": version, "kind": kind, "name": name}
+    return {
+        "apiVersion": "autoscaling/v2",
+        "kind": "HorizontalPodAutoscaler",
+        "metadata": {"name": name},
+        "spec": {"scaleTargetRef": target, "minReplicas": minimum, "maxReplicas": maximum},
+    }

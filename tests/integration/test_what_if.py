@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import pytest
 import yaml
-from harness.apps import template, workload
+from harness.apps import autoscaler, template, workload
 from harness.faults import FaultProxy
 from harness.operator import SUBNET, Site, command, eventually, install, running
 
@@ -25,7 +25,7 @@ from sharing_affinity.manifests.documents import read
 
 pytestmark = pytest.mark.integration
 
-CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job")
+CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job", "horizontal-pod-autoscaler")
 RUNNING = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
 
 
@@ -124,7 +124,7 @@ class Stage(Site):
 def stage(cluster, tmp_path):
     made = Stage(cluster, f"what-{os.urandom(3).hex()}", tmp_path)
     yield made
-    cluster.kubectl("delete", "-n", made.namespace, "deploy,rs,sts,ds,job", "--all", "--wait=false")
+    cluster.kubectl("delete", "-n", made.namespace, "hpa,deploy,rs,sts,ds,job", "--all", "--wait=false")
     made.close()
 
 
@@ -325,3 +325,32 @@ def test_a_rollout_to_pods_that_are_refused(stage, kind, spec, left):
     assert sum(claim["namespace"] == stage.namespace for claim in content["claims"]) == left
     assert stage.play(changed)[0] == {}
     eventually("the old pods", lambda: len(stage.pods()) == left)
+
+
+def test_the_bounds_of_autoscalers(stage):
+    stage.publish(stage.node("a"), ["eth1"])
+    bounds = {"web": "Deployment", "db": "StatefulSet", "set": "ReplicaSet"}
+    manifests = [
+        *(workload(kind, name, "blue") for name, kind in bounds.items()),
+        workload("Deployment", "off", "blue", replicas=0),
+        workload("Deployment", "late", "blue"),
+        workload("StatefulSet", "many", "blue", replicas=3),
+        *(autoscaler(kind, name, 2, 3) for name, kind in {**bounds, "off": "Deployment"}.items()),
+    ]
+    pods, _, warnings = stage.play(*stage.templates("blue"), *manifests)
+    counts = {"web": 2, "db": 2, "set": 2, "late": 1, "many": 3}
+    assert (pods, warnings) == ({(name, True): count for name, count in counts.items()}, "")
+
+    # The targets are only in the cluster.
+    scaling = [autoscaler("Deployment", "late", 3, 4), autoscaler("StatefulSet", "many", 1, 1)]
+    content, _ = stage.predict(*scaling)
+    assert sum(c["namespace"] == stage.namespace and "many-" in c["name"] for c in content["claims"]) == 1
+    assert stage.play(*scaling) == ({("late", True): 2}, ["blue"], "")
+    eventually("one pod", lambda: sum("many-" in pod["metadata"]["name"] for pod in stage.pods()) == 1)
+
+    # The autoscaler is only in the cluster.
+    assert stage.play(workload("Deployment", "off", "blue", replicas=1)) == ({("off", True): 2}, ["blue"], "")
+    for role, listed in (("view", False), ("admin", True)):
+        caller = stage.caller(f"only-{role}", role=f"sharing-affinity-{role}")
+        _, warnings = stage.predict(workload("Deployment", "off", "blue"), caller=caller)
+        assert ("cannot list horizontalpodautoscalers.autoscaling" not in warnings) == listed

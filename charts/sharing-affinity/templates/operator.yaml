@@ -190,6 +190,12 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - autoscaling
+  resources:
+  - horizontalpodautoscalers
+  verbs:
+  - list
+- apiGroups:
   - rbac.authorization.k8s.io
   resourceNames:
   - sharing-affinity-operator

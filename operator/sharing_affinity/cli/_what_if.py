@@ -16,6 +16,7 @@ from sharing_affinity.inspection import leadership, offline
 from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
 from sharing_affinity.manifests.kinds import VERSIONS, WORKLOADS
+from sharing_affinity.manifests.workloads import autoscalers
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
@@ -27,6 +28,7 @@ _MEANS = {
     kinds.TEMPLATES.kind: "only the templates of the files are known",
     _PRIORITIES.kind: "only the PriorityClasses of the files are known",
     _RUNTIMES.kind: "only the RuntimeClasses of the files are known",
+    autoscalers.KIND: "only the HorizontalPodAutoscalers of the files are known",
     **dict.fromkeys(WORKLOADS, "a changed template is noticed only by its claims"),
 }
 
@@ -83,8 +85,12 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
 
 
 def _workload_kinds(documents: Sequence[Document], namespace: str) -> list[Kind]:
-    """The workloads that the files may change: those of their kinds and namespaces."""
+    """The workloads that the files may change, and their autoscalers: by kind and namespace."""
     wanted = {(d.raw["kind"], _namespace(d, namespace)) for d in documents if d.raw["kind"] in WORKLOADS}
+    for document in (d for d in documents if d.raw["kind"] == autoscalers.KIND):
+        within = _namespace(document, namespace)
+        wanted |= {(kind, within) for kind in autoscalers.SCALABLE}
+    wanted |= {(autoscalers.KIND, within) for kind, within in wanted if kind in autoscalers.SCALABLE}
     wanted |= {("ReplicaSet", within) for kind, within in wanted if kind == "Deployment"}
     return [
         Kind(kind, VERSIONS[kind], f"{kind.lower()}s", namespaced=True, within=quote(within, safe=""))

@@ -34,7 +34,7 @@ from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
 from sharing_affinity.manifests.new_pods import PodDefaults
 
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
-_NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "PriorityClass", "RuntimeClass")
+_NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "HorizontalPodAutoscaler", "PriorityClass", "RuntimeClass")
 
 
 def load(

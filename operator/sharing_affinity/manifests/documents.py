@@ -31,6 +31,7 @@ NAMESPACED: Final = frozenset(
         "StatefulSet",
         "DaemonSet",
         "Job",
+        "HorizontalPodAutoscaler",
     }
 )
 _RESOURCE_VERSIONS: Final = ("resource.k8s.io/v1", "resource.k8s.io/v1beta2")

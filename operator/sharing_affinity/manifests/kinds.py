@@ -20,6 +20,7 @@ from sharing_affinity.manifests.notes import Notes
 _READ: Final = {
     "v1": "Node Namespace Pod Service PersistentVolume PersistentVolumeClaim",
     "apps/v1": "Deployment ReplicaSet StatefulSet DaemonSet",
+    "autoscaling/v2": "HorizontalPodAutoscaler",
     "batch/v1": "Job",
     "node.k8s.io/v1": "RuntimeClass",
     "policy/v1": "PodDisruptionBudget",
@@ -36,7 +37,7 @@ _WITHOUT_BEARING: Final = frozenset(
     """
     APIService Certificate CertificateSigningRequest ClusterIssuer ClusterRole ClusterRoleBinding
     ClusterTrustBundle ConfigMap ControllerRevision CustomResourceDefinition EndpointSlice Endpoints Event
-    FlowSchema GRPCRoute Gateway GatewayClass HTTPRoute HorizontalPodAutoscaler IPAddress Ingress IngressClass
+    FlowSchema GRPCRoute Gateway GatewayClass HTTPRoute IPAddress Ingress IngressClass
     Issuer Lease MutatingWebhookConfiguration NetworkAttachmentDefinition NetworkPolicy
     PodMonitor PodTemplate PriorityLevelConfiguration PrometheusRule ResourcePoolStatusRequest Role
     RoleBinding Secret ServiceAccount ServiceCIDR ServiceMonitor SharingAffinityPool ValidatingAdmissionPolicy

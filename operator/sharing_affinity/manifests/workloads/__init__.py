@@ -8,28 +8,47 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sharing_affinity.manifests import kinds, limits
+from sharing_affinity.manifests.errors import InputError
 from sharing_affinity.manifests.inventory import Inventory
 from sharing_affinity.manifests.new_pods import PodDefaults
+from sharing_affinity.manifests.workloads import autoscalers
 from sharing_affinity.manifests.workloads.controllers import CONTROLLERS
 from sharing_affinity.manifests.workloads.workload import Plan as Plan
 from sharing_affinity.manifests.workloads.workload import Surroundings, Workload
 
 
 def plans(inventory: Inventory, defaults: PodDefaults) -> list[Plan]:
-    """What the controllers would do for the workloads of the files. Problems go to the inventory."""
-    documents = [d for (kind, *_), d in inventory.objects.items() if kind in kinds.WORKLOADS and d.origin]
+    """What the controllers would do for the workloads of the files, and for the targets of their autoscalers.
+
+    Problems go to the inventory.
+    """
+    scalers = autoscalers.by_target(inventory)
+    targets = {target for target, found in scalers.items() if any(one.document.origin for one in found)}
+    documents = {
+        identity: document
+        for identity, document in inventory.objects.items()
+        if identity[0] in kinds.WORKLOADS and (document.origin or identity in targets)
+    }
     if not documents:
         return []
     found, total = [], 0
     surroundings = Surroundings(inventory, defaults)
-    for document in documents:
+    for identity, document in documents.items():
         with inventory.checking(document):
-            workload = Workload(document, surroundings)
+            workload = Workload(document, surroundings, scalers.get(identity, ()))
             if workload.is_idle:
+                for autoscaler in workload.autoscalers:
+                    reason = f"{workload.kind} {workload.name} has an owner or is being deleted"
+                    autoscaler.leave_out(inventory, reason)
+                continue
+            if not document.origin and not workload.is_rescaled:
                 continue
             plan = _admitted(workload, CONTROLLERS[workload.kind](workload))
             if total + plan.count > limits.PODS:
                 problem = f"too many pods: all workloads together may make {limits.PODS:,}"
+                if workload.is_rescaled and workload.replicas > workload.count("replicas"):
+                    largest = max(workload.autoscalers, key=lambda one: one.minimum)
+                    raise InputError([largest.document.describe("spec.minReplicas", problem)])
                 raise workload.spec.fail("parallelism" if workload.kind == "Job" else "replicas", problem)
             total += plan.count
             found.append(plan)

@@ -56,12 +56,12 @@ def _share(update: Reader, key: str, default: int | str, total: int, *, round_up
 
 def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: list[Pod]) -> Plan:
     """Bring the pods of one ReplicaSet to the wanted number."""
-    wanted, stored = workload.count("replicas"), workload.stored
+    wanted, stored = workload.replicas, workload.stored
     count = max(wanted - len(pods), 0)
     names = (workload.generated_name(f"{owner.name}-", index) for index in range(count))
     # During a rollout, a dump has more pods than replicas.
     scaled = (stored.get("spec") or {}).get("replicas") != wanted if stored else workload.is_applied
-    surplus = pods[: max(len(pods) - wanted, 0)] if scaled else []
+    surplus = pods[: max(len(pods) - wanted, 0)] if scaled or workload.is_rescaled else []
     return Plan(
         workload.document, wanted, count, (workload.pod(n, labels, owner=owner) for n in names), surplus
     )
@@ -118,7 +118,7 @@ def _has_template(replica_set: JSON, workload: Workload) -> bool:
 
 
 def _stateful_set(workload: Workload) -> Plan:
-    wanted, start = workload.count("replicas"), workload.count("start", workload.spec.obj("ordinals"), 0)
+    wanted, start = workload.replicas, workload.count("start", workload.spec.obj("ordinals"), 0)
     ordinals = range(start, start + wanted)
     pods: dict[int, Pod] = {}
     for pod in valid(parse_pod, workload.owned() + workload.adopted()):
@@ -135,12 +135,13 @@ def _stateful_set(workload: Workload) -> Plan:
     missing = list(islice(free, limits.PODS + 1))
     claims = [_volume_claim(template) for template in workload.spec.each("volumeClaimTemplates")]
     made = (one for turn, n in enumerate(missing + replaced) for one in _member(workload, claims, n, turn))
+    scaled = workload.is_applied or workload.is_rescaled
     return Plan(
         workload.document,
         wanted,
         len(missing) + len(replaced),
         made,
-        surplus=[pod for ordinal, pod in pods.items() if ordinal not in ordinals and workload.is_applied],
+        surplus=[pod for ordinal, pod in pods.items() if ordinal not in ordinals and scaled],
         old=[pods[ordinal] for ordinal in replaced],
         unavailable=max(_share(update, "maxUnavailable", 1, wanted, round_up=False), 1),
     )

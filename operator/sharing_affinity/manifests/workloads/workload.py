@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -16,6 +16,7 @@ from sharing_affinity.manifests import kinds, naming
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.inventory import Identity, Inventory, identity_of
 from sharing_affinity.manifests.new_pods import PodDefaults, note_misspelt
+from sharing_affinity.manifests.workloads.autoscalers import TARGET, Autoscaler
 
 REVISION = "pod-template-hash"
 _FIELDS = (
@@ -101,10 +102,15 @@ def valid(parse: Any, objects: Iterable[JSON]) -> Iterator[Any]:
 
 
 class Workload:
-    """A workload of the files. Its methods raise `BadObject`."""
+    """A workload of the files, or one of a cluster that an autoscaler of the files scales.
 
-    def __init__(self, document: Document, surroundings: Surroundings) -> None:
-        self.document, self.surroundings = document, surroundings
+    Its methods raise `BadObject`.
+    """
+
+    def __init__(
+        self, document: Document, surroundings: Surroundings, autoscalers: Sequence[Autoscaler] = ()
+    ) -> None:
+        self.document, self.surroundings, self.autoscalers = document, surroundings, autoscalers
         inventory = surroundings.inventory
         self.kind, self.namespace, self.name = identity = identity_of(document.raw)
         self.root = Reader.document_of(document.raw, self.kind)
@@ -126,8 +132,11 @@ class Workload:
             inventory.notes.add(document, "spec.selector", problem)
 
     def note(self, path: str, problem: str) -> None:
-        """Warn of a field of the workload."""
-        self.surroundings.inventory.notes.add(self.document, path, problem)
+        """Warn of a field of the workload. If that is not in the files, its autoscaler gets the warning."""
+        notes = self.surroundings.inventory.notes
+        notes.add(self.document, path, problem)
+        for autoscaler in () if self.document.origin else self.autoscalers:
+            notes.add(autoscaler.document, TARGET, f"{self.kind} {self.name}: {path}: {problem}")
 
     def view(self, spec: JSON) -> Pod:
         """A pod with this spec. A problem is one of the template."""
@@ -180,6 +189,19 @@ class Workload:
         if (number := part.integer(key, default)) < 0:
             raise part.fail(key, "is negative")
         return number
+
+    @property
+    def replicas(self) -> int:
+        """The replicas of the spec, within the bounds of the autoscalers."""
+        replicas = self.count("replicas")
+        for autoscaler in self.autoscalers:
+            replicas = autoscaler.bounded(replicas)
+        return replicas
+
+    @property
+    def is_rescaled(self) -> bool:
+        """Whether an autoscaler changes the replicas."""
+        return bool(self.autoscalers) and self.replicas != self.count("replicas")
 
     @property
     def as_owner(self) -> Owner:
