@@ -44,16 +44,15 @@ async def load(
 def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> Simulation:
     """Build the state. An object that the engine does not understand is left out, as in the operator."""
     engine = Engine(options)
-    pods, claims = {}, {}
+    simulation = Simulation(engine, {}, {}, {}, now=now)
     for raw in objects:
         problem = engine.observe(Applied(raw), now).problem
         if problem is not None:
             print(f"warning: ignored: {problem}", file=sys.stderr)
         elif raw["kind"] == "Pod":
-            pod = parse_pod(raw)
-            pods[pod.key] = pod
+            simulation.add(parse_pod(raw))
         elif raw["kind"] == "ResourceClaim":
-            claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
+            simulation.claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
     engine.resume_plans(now)
     snapshot.settle(engine)
-    return Simulation(engine, {}, pods, claims, now=now)
+    return simulation

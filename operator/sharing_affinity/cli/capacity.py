@@ -85,8 +85,7 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli import _access, _live, simulate
-    from sharing_affinity.engine import Placed
-    from sharing_affinity.inspection import capacity, foresight
+    from sharing_affinity.inspection import capacity, foresight, offline
     from sharing_affinity.manifests.documents import warn
 
     simulate.options_of(args)  # a wrong flag needs no cluster
@@ -97,7 +96,5 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     # Before the decisions: they may never come true, if no operator leads or the caller cannot see nodes.
     devices = engine.device_uses(engine.affinity_pools())
     foresight.check_stored(simulation)
-    for decided in engine.run_until_settled(simulation.now, lambda: "assumed"):
-        if isinstance(decided.decision, Placed):
-            simulation.decisions[decided.pod] = decided.decision
+    offline.settle(simulation)
     return {**capacity.report(simulation, devices), "unseen": unseen}

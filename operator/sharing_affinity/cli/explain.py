@@ -44,8 +44,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "explain",
         help="explain why a pod is pending",
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
-        "can do it. If the pod could be placed now, show the devices that it would get. In a cluster, the "
-        "flags for decisions default to the settings of the leading operator.",
+        "can do it. If the pod could be placed now, show the devices that it would get. With files, explain "
+        "the outcome of simulate. In a cluster, the flags for decisions default to the settings of the "
+        "leading operator.",
         epilog=_EPILOG,
     )
     target = parser.add_argument(
@@ -93,8 +94,9 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _access, simulate
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.cli._printing.explanations import event_reason, show, show_preemption, show_ranking
-    from sharing_affinity.inspection import foresight
+    from sharing_affinity.inspection import controller_manager, foresight, offline
     from sharing_affinity.inspection.explanation import OUTAGE, explanation, finding_fields
+    from sharing_affinity.manifests.documents import warn
 
     namespace, _, name = _target(args.target).rpartition("/")
     namespace = namespace or args.namespace or ""
@@ -102,12 +104,14 @@ def run(args: argparse.Namespace) -> int:
     if args.filename:
         simulation = simulate.load_files(args, simulate.options_of(args))
         namespace = namespace or "default"
+        foresight.check_stored(simulation)
+        warn(controller_manager.stalled(offline.run(simulation)))
     else:
         from sharing_affinity.cli import _live
 
         namespace, simulation, unseen = _access.ask(args, lambda client: _live.load(client, namespace, args))
-    if args.lock_preemption:
-        foresight.plan_all(simulation)  # otherwise only the stored plans are true
+        if args.lock_preemption:
+            foresight.plan_all(simulation)  # otherwise only the stored plans are true
     if name:
         content = explanation(simulation, (namespace, name))
         content["unseen"] = unseen

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from itertools import count
 
-from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine import Placed
+from sharing_affinity.api.findings import Actor, Cause
+from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
 from sharing_affinity.engine.reports.waiting import Category, Waiting
@@ -18,7 +18,7 @@ from sharing_affinity.inspection.simulation import JSON, Simulation
 def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     """Describe each driver. The pending pods of the simulation have their decisions already."""
     engine, now, serial = simulation.engine, simulation.now, count()
-    waiting = list(engine.waiting_pods())
+    waiting = [*engine.waiting_pods(), *_misfits(simulation)]
     plan = engine.scale_up_at_once(now)
     served = Counter(plan.served.values())
     search = engine.drains(now, lambda: f"drain-{next(serial)}")
@@ -39,7 +39,27 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
             }
         )
     placed = sum(isinstance(decision, Placed) for decision in simulation.decisions.values())
+    placed += sum(1 for key in simulation.joined if _driver_of(simulation, key, names))
     return {"drivers": drivers, "fittingPods": placed, "drainsComplete": search.complete}
+
+
+def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> str:
+    """The first of these drivers on which the claims of a pod are allocated."""
+    claims = (simulation.claims.get((key[0], entry.claim), {}) for entry in simulation.pods[key].claims)
+    allocations = filter(None, ((claim.get("status") or {}).get("allocation") for claim in claims))
+    results = (
+        result for found in allocations for result in (found.get("devices") or {}).get("results") or ()
+    )
+    return next((result["driver"] for result in results if result["driver"] in drivers), "")
+
+
+def _misfits(simulation: Simulation) -> Iterator[Waiting]:
+    """The pods that wait for room on the node of their claims."""
+    ours = {driver for driver, _ in simulation.engine.affinity_pools()}
+    for key, finding in simulation.misfits.items():
+        if driver := _driver_of(simulation, key, ours):
+            category = Category.SHORTAGE if finding.cause.actor is Actor.NOBODY else Category.USER
+            yield Waiting(driver, category, finding, 1, key)
 
 
 def _devices(devices: Sequence[DeviceUse]) -> JSON:

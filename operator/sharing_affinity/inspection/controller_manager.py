@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from sharing_affinity.api import Pod, parse_pod
 from sharing_affinity.api.pods import PodClaim
-from sharing_affinity.engine import Applied, Gone, NotServed, Placed, PodKey, Reason
+from sharing_affinity.engine import Applied, Gone, Placed, PodKey, Reason
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import claim_templates
 from sharing_affinity.manifests.inventory import EPOCH
@@ -21,17 +21,14 @@ def admit(simulation: Simulation, pod: Pod, owned: Mapping[tuple[str, str], str]
 
     ``owned`` has the names of generated claims that exist, by the pod's UID and its name for the claim.
     """
-    simulation.every_pod[pod.key] = pod
-    if not pod.finished and not pod.node_name and not pod.meta.deleting:
-        simulation.pods[pod.key] = pod
     entries = []
     for entry in pod.claims:
-        simulation.users[pod.meta.namespace, entry.claim] += 1
         if entry.generated and not entry.claim and not entry.not_needed and not pod.finished:
             name = owned.get((pod.meta.uid, entry.name)) or _generate(simulation, pod, entry)
             entry = replace(entry, claim=name)
         entries.append(entry)
-    return pod if tuple(entries) == pod.claims else replace(pod, claims=tuple(entries))
+    simulation.add(pod := pod if tuple(entries) == pod.claims else replace(pod, claims=tuple(entries)))
+    return pod
 
 
 def _generate(simulation: Simulation, pod: Pod, entry: PodClaim) -> str:
@@ -51,8 +48,15 @@ def _generate(simulation: Simulation, pod: Pod, entry: PodClaim) -> str:
 def delete(simulation: Simulation, pod: Pod) -> None:
     """Remove a pod with the claims that it owns. Other claims lose their devices with their last pod."""
     engine, (namespace, name), uid = simulation.engine, pod.key, pod.meta.uid
-    for known in (simulation.pods, simulation.every_pod, simulation.decisions, simulation.notes):
+    for known in (
+        simulation.pods,
+        simulation.every_pod,
+        simulation.decisions,
+        simulation.notes,
+        simulation.misfits,
+    ):
         known.pop(pod.key, None)
+    simulation.joined.discard(pod.key)
     engine.observe(Gone("Pod", namespace, name, uid), EPOCH)
     resolved = all(entry.claim for entry in pod.claims)
     keys = [(namespace, entry.claim) for entry in pod.claims] if resolved else list(simulation.claims)
@@ -76,7 +80,7 @@ def _joined(simulation: Simulation, claim: PodKey) -> list[JSON]:
     return [
         {"resource": "pods", "name": pod.meta.name, "uid": pod.meta.uid}
         for key, pod in simulation.pods.items()
-        if isinstance(simulation.decisions.get(key), Placed | NotServed)
+        if (isinstance(simulation.decisions.get(key), Placed) or key in simulation.joined)
         and any((key[0], entry.claim) == claim for entry in pod.claims)
     ]
 
@@ -108,7 +112,7 @@ def _step(simulation: Simulation, rollout: Rollout) -> bool:
 def _is_available(simulation: Simulation, key: PodKey) -> bool:
     pod, decision = simulation.every_pod[key], simulation.decisions.get(key)
     if not pod.claims or isinstance(decision, Placed) or simulation.settled_on(pod):
-        return True
+        return key not in simulation.misfits
     return decision is not None and decision.reason is Reason.NOT_OURS
 
 

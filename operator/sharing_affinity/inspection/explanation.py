@@ -10,7 +10,7 @@ from sharing_affinity.command_errors import CommandError, suggestion
 from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.inspection import missing_keys, odd_holders, offline, preemption
-from sharing_affinity.inspection.offline import Simulation
+from sharing_affinity.inspection.simulation import Simulation, elsewhere
 
 OUTAGE = "OperatorUnavailable"
 """The reason of a pod that would get devices if the operator worked."""
@@ -19,8 +19,8 @@ _REPAIRED = 60.0
 
 
 def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = False) -> dict[str, Any]:
-    """The decision on one pod from the given state alone, as data. Raises `CommandError` if there is no such
-    pod.
+    """What became of a pod in the simulation, or else the decision on it now, as data. Raises
+    `CommandError` if there is no such pod.
 
     `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
     ``brief`` is far quicker: only some nodes have details, and there is no suggestion.
@@ -45,22 +45,12 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         "rest": [],
         "unseen": [],
     }
-    if content["node"] is not None:
-        misfit = None if pod.node_name else simulation.engine.misfit(key)
-        if misfit is None:
-            finding = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
-            if mixed := odd_holders.mixed_with(simulation.engine, key):
-                content["finding"] = finding_fields(mixed)
-            elif pod.phase == "Pending":
-                content["finding"] = finding_fields(_refusal(simulation, pod) or finding)
-        else:
-            # A claim that it shares was allocated for another pod.
-            message = f"its claims are allocated on node {content['node']}, where it cannot run"
-            content.update(node=None, message=message, finding=finding_fields(misfit))
-        return content
+    placed = simulation.decisions.get(key)
+    if content["node"] is not None and not isinstance(placed, Placed):
+        return content | _with_allocation(simulation, pod, content["node"])
     # A claim of a bound pod gets another allocation only after a while.
     after = simulation.now - offline.EPOCH + (_REPAIRED if pod.node_name else 0.0)
-    decision = offline.decide(simulation.engine, key, after)
+    decision = placed if isinstance(placed, Placed) else offline.decide(simulation.engine, key, after)
     if isinstance(decision, Placed):
         content.update(node=decision.node, reason="Allocatable")
         if simulation.engine.options.ranked:
@@ -108,6 +98,21 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         if decision.advice is not None:
             content["suggestion"] = finding_fields(decision.advice)
     return content
+
+
+def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, Any]:
+    """The fields for a pod whose claims are all allocated on a node."""
+    engine = simulation.engine
+    if not pod.node_name and pod.key not in simulation.joined:
+        misfit = simulation.misfits.get(pod.key) or final_answer(
+            lambda: engine.misfit(pod.key), engine.extract
+        )
+        if misfit is not None:
+            return {"node": None, "message": elsewhere(node), "finding": finding_fields(misfit)}
+    finding = odd_holders.mixed_with(engine, pod.key)
+    if finding is None and pod.phase == "Pending":
+        finding = _refusal(simulation, pod) or (Cause.BOUND() if pod.node_name else Cause.ALLOCATED())
+    return {"finding": finding and finding_fields(finding)}
 
 
 def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:

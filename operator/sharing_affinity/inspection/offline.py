@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 
 from sharing_affinity.api import names
 from sharing_affinity.api import record as records
@@ -21,10 +22,11 @@ from sharing_affinity.engine import (
     NotServed,
     Placed,
     PodKey,
+    Reason,
 )
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
-from sharing_affinity.inspection import controller_manager
+from sharing_affinity.inspection import controller_manager, kube_scheduler
 from sharing_affinity.inspection.loading import build as build
 from sharing_affinity.inspection.loading import load as load
 from sharing_affinity.inspection.simulation import JSON
@@ -50,9 +52,9 @@ def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
 def run(simulation: Simulation) -> Simulation:
     """Decide on all pending pods, in the operator's order, until nothing changes."""
     engine, decisions = simulation.engine, simulation.decisions
-    _settle(simulation)
+    settle(simulation)
     while controller_manager.roll(simulation):
-        _settle(simulation)
+        settle(simulation)
     for key in simulation.pods:
         # Equal pods share an answer, which may name a claim of another pod.
         if isinstance(decisions.get(key), NotServed | None):
@@ -60,16 +62,27 @@ def run(simulation: Simulation) -> Simulation:
     return simulation
 
 
-def _settle(simulation: Simulation) -> None:
-    decisions = simulation.decisions
-    for decided in simulation.engine.run_until_settled(EPOCH, _no_uuid):
-        if isinstance(decided.decision, Placed):
-            decisions[decided.pod] = decided.decision
-            _write(simulation, decided.decision)
-            continue
-        for pod in decided.pods:
-            if not isinstance(decisions.get(pod), Placed):
-                decisions[pod] = decided.decision
+def settle(simulation: Simulation) -> None:
+    """Decide until nothing changes. No pod is created or deleted."""
+    decisions, schedule = simulation.decisions, partial(kube_scheduler.schedule, simulation)
+    while True:
+        for decided in simulation.engine.run_until_settled(simulation.now, _no_uuid):
+            if isinstance(decision := decided.decision, Placed):
+                decisions[decided.pod] = decision
+                _write(simulation, decision)
+                schedule(
+                    {
+                        key
+                        for write in decision.writes
+                        for key in simulation.users[write.namespace, write.name]
+                    }
+                )
+                continue
+            decisions |= {pod: decision for pod in decided.pods if not isinstance(decisions.get(pod), Placed)}
+            if decision.reason is Reason.NOT_OURS:
+                schedule([decided.pod])
+        if not schedule(list(simulation.misfits)):
+            return
 
 
 def decide(engine: Engine, key: PodKey, after: float = 0.0) -> Decision:
@@ -123,7 +136,7 @@ def _write(simulation: Simulation, placed: Placed) -> None:
     decision. So that is done only if a gang, a rollout, or another pod with the same claim waits for it.
     """
     keys = [(write.namespace, write.name) for write in placed.writes]
-    shared = any(simulation.users[key] > 1 for key in keys)
+    shared = any(len(simulation.users[key]) > 1 for key in keys)
     awaited = shared or simulation.rollouts or simulation.every_pod[placed.pod].group
     for key, write in zip(keys, placed.writes, strict=True):
         raw = simulation.claims[key]
@@ -137,4 +150,4 @@ def _write(simulation: Simulation, placed: Placed) -> None:
             record = records.encode(_derived(write).record.with_attempt("simulated"))
             annotations = {**(raw["metadata"].get("annotations") or {}), names.RECORD_ANNOTATION: record}
             raw["metadata"] = {**raw["metadata"], "annotations": annotations}
-            simulation.engine.observe(Applied(raw), EPOCH)
+            simulation.engine.observe(Applied(raw), simulation.now)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -41,9 +41,21 @@ class Simulation:
     outage: Finding | None = None
     """Why the operator of the cluster allocates nothing."""
     templates: dict[tuple[str, str], JSON] = field(default_factory=dict)
-    users: Counter[PodKey] = field(default_factory=Counter)
-    """How many pods have named each claim."""
+    users: dict[PodKey, list[PodKey]] = field(default_factory=dict)
+    """The pods that have named each claim."""
     rollouts: list[Rollout] = field(default_factory=list)
+    joined: set[PodKey] = field(default_factory=set)
+    misfits: dict[PodKey, Finding] = field(default_factory=dict)
+    """Pending pods whose claims were allocated without a decision on them: those that fit on the node of the
+    claims, and why the others do not."""
+
+    def add(self, pod: Pod) -> None:
+        """Note a pod that the engine gets."""
+        self.every_pod[pod.key] = pod
+        if not pod.finished and not pod.node_name and not pod.meta.deleting:
+            self.pods[pod.key] = pod
+        for entry in pod.claims:
+            self.users.setdefault((pod.meta.namespace, entry.claim), []).append(pod.key)
 
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""
@@ -73,6 +85,9 @@ class Simulation:
         node, message = self.settled_on(self.every_pod[key]), ""
         if isinstance(decision, Placed):
             node, reason = decision.node, "Allocated"
+        elif node is not None and key in self.misfits:
+            reason, message = "AlreadyAllocated", f"{elsewhere(node)}: {self.misfits[key].sentence}"
+            node = None
         elif node is not None:
             reason = "AlreadyAllocated"
         else:
@@ -87,6 +102,10 @@ class Simulation:
         if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
             return pod.node_name
         return self.engine.pinned_node(pod.key) or None
+
+
+def elsewhere(node: str) -> str:
+    return f"its claims are allocated on node {node}, where it cannot run"
 
 
 def device_rows(engine: Engine) -> list[JSON]:

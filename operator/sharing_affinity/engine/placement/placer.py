@@ -193,8 +193,10 @@ class Placer:
         with WhatIf(state) as world:
             world.count(pod := state.pods[key], "")
             attempt = Attempt(state, self.reader, PodClaims(pod, allocated=tuple(state.claims_of(pod))), inf)
-            found = (attempt.fits(node) or attempt.victims(node)) and attempt.search(node)
-            return None if found else attempt.verdicts[node.name].reason
+            with suppress(NotReady):  # only devices for extended resources are searched
+                if not ((attempt.fits(node) or attempt.victims(node)) and attempt.search(node)):
+                    return attempt.verdicts[node.name].reason
+        return None
 
     # --- placing --------------------------------------------------------------------------------------------
 

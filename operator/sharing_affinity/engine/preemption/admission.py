@@ -176,7 +176,8 @@ class Admission:
         """The plans of other pods that serve this one as well."""
         pod, state = attempt.pod, self._state
         for plan in self._plans.by_pod.values():
-            if plan.like == like and plan.waiter.key != pod.key:
+            # A new leader may plan before it has checked the stored plans.
+            if plan.waiter.key != pod.key and like == (plan.like or likeness(state, plan.waiter.key)):
                 yield plan
             elif plan.locks and plan.locks >= planner.locks and rank(plan.waiter) < rank(pod):
                 node = state.nodes.get(plan.content.node)
