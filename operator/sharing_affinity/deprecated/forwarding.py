@@ -14,6 +14,8 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
+from sharing_affinity.deprecated import first_use
+
 Arguments = dict[str, Any]
 
 
@@ -59,6 +61,7 @@ class Names:
             home, new = known[name]
             successor = self._successors.get(name) or self._successors.get(home) or f"{home}.{new}"
             warn(f"{module}.{name}", self._full(successor))
+            first_use.patch()
             return getattr(importlib.import_module(self._full(home)), new)
 
         vars(sys.modules[module])["__getattr__"] = find

@@ -9,6 +9,8 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any, Final, cast
 
+from sharing_affinity.deprecated import first_use
+
 _PACKAGE: Final = "sharing_affinity."
 MOVED: Final = {
     "api.objects": "api.meta api.taints api.classes api.claims api.slices api.custom_objects",
@@ -86,6 +88,7 @@ class MovedModules:
         old = module.__name__
         successors = [_PACKAGE + name for name in MOVED[old.removeprefix(_PACKAGE)].split()]
         warnings.warn(f"{old} is deprecated; use {', '.join(successors)}", DeprecationWarning, stacklevel=2)
+        first_use.patch()
         if len(successors) == 1:
             sys.modules[old] = import_module(successors[0])
             return

@@ -1,8 +1,8 @@
 """Where released names are today. `modules` has the modules that moved as a whole."""
 
-import importlib
 import sys
 
+from sharing_affinity.deprecated import first_use
 from sharing_affinity.deprecated.forwarding import Names
 
 _LIMITS = {
@@ -73,9 +73,9 @@ sys.meta_path.append(NAMES)
 
 
 def restore(package: str) -> None:
-    """Give a package its old names, and its classes their old members. Call it in the package's last line."""
+    """Give a package its old names, and its classes their old members at first use. Call it last."""
     layer = package.removeprefix("sharing_affinity")
     for module in _TABLE:
         if module.startswith(layer) and f"sharing_affinity{module}" in sys.modules:
             NAMES.serve(f"sharing_affinity{module}")
-    importlib.import_module(f"sharing_affinity.deprecated{layer}")
+    first_use.watch(layer.removeprefix("."))
