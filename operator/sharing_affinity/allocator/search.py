@@ -11,18 +11,22 @@ transaction changes the state of the search, so leaving a branch is one ``undo``
 
 With packing, a request tries devices with a compatible lock first, then the others, each in upstream's order.
 Preferred keys refine that order (:mod:`preference`).
+
+A search that backtracks leaves the branches that cannot succeed (:mod:`pruning`). That changes no result.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, auto
+from functools import partial
 from operator import attrgetter, itemgetter
 from typing import Final
 
-from sharing_affinity.allocator import capacity, constraints, preference
+from sharing_affinity.allocator import capacity, constraints, needs, preference
 from sharing_affinity.allocator.capacity import CapacityError, Demand
 from sharing_affinity.allocator.model import Abort, Candidate, Chosen, Leaf, NodeError, Problem, Solution
+from sharing_affinity.allocator.pruning import Count, Pruner
 from sharing_affinity.allocator.transaction import Transaction
 from sharing_affinity.api import KeyMap, Quantity, names
 from sharing_affinity.api.kubernetes_version import V1_38
@@ -32,6 +36,8 @@ from sharing_affinity.pools import Pool
 
 _COUNT: Final = attrgetter("count")
 _NOTHING: Final[Mapping[str, Quantity]] = {}
+_PRUNE_AFTER: Final = 32
+"""Steps that cost about as much as an attempt to prune. The first attempt comes after them."""
 
 
 class _Outcome(Enum):
@@ -59,6 +65,10 @@ class Search:
         self._selected: dict[tuple[int, int], Leaf] = {}
         self._available: dict[tuple[str, str], dict[tuple[str, str], Quantity]] = {}
         self._demands: dict[tuple[int, int], Demand] = {}
+        self._pruner: Pruner | None = None
+        self._prune_at = _PRUNE_AFTER
+        self._probes = 0
+        self._hopeless = False
         self.steps = 0
         self.backtracks = 0
 
@@ -217,7 +227,48 @@ class Search:
             self._tx.undo(mark)
             if outcome is _Outcome.TOO_MANY:
                 return outcome
+            if self.steps >= self._prune_at and self._is_dead_end(
+                request, leaf, leaf.count - index, order[position + 1 :]
+            ):
+                break
         return _Outcome.FAILED
+
+    # --- pruning ---
+
+    def _is_dead_end(self, request: int, leaf: Leaf, devices: int, rest: tuple[Candidate, ...]) -> bool:
+        """Whether no choice of more devices from ``rest`` leads to a solution."""
+        problem = self._problem
+        if self._pruner is None:
+            self._pruner = Pruner(problem)
+            self._hopeless = self._pruner.is_hopeless(Search(problem, self._ledger)._count(0))
+        # Pruning has a budget of its own, so that it never takes steps from the search.
+        if self._hopeless or self._probes > problem.max_steps:
+            return self._hopeless
+        count = self._count(leaf.claim)
+        dead_end = self._pruner.is_dead_end(count, request, leaf, devices, rest)
+        self._probes += count.probes + _PRUNE_AFTER
+        if not dead_end:
+            self._prune_at = self.steps + count.probes + _PRUNE_AFTER
+        return dead_end
+
+    def _count(self, first: int) -> Count:
+        return Count(self._problem, partial(self._seats, first), self._attributes)
+
+    def _seats(self, first: int, leaf: Leaf, candidate: Candidate) -> int:
+        """How many requests like this one fit on a device now. Claims from ``first`` on are still open."""
+        problem, mark = self._problem, self._tx.mark()
+        if problem.claims[leaf.claim].only_joins and candidate.id not in self._locks:
+            extraction = problem.keys.get((candidate.pool.id, leaf.claim, leaf.name))
+            may_be_set = not all(claim.only_joins for claim in problem.claims[first : leaf.claim])
+            if may_be_set and isinstance(extraction, Extracted):
+                self._tx.put(self._locks, candidate.id, extraction.keys)
+        usable = self._take(leaf, candidate)
+        self._tx.undo(mark)
+        if not usable or leaf.spec.admin or not candidate.entry.device.allow_multiple:
+            return int(usable)
+        used = (self._ledger.occupancy(candidate.id).consumed, self._shares.get(candidate.id, _NOTHING))
+        most = sum(map(len, problem.requests))
+        return needs.seats_on(candidate.entry.device, self._demand(leaf, candidate).amounts, most, *used)
 
     # --- one device ---
 
