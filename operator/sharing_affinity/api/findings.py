@@ -373,6 +373,11 @@ class Cause(Enum):
         "ask for fewer devices",
         Actor.OWNER,
     )
+    IMPOSSIBLE_CONSTRAINT = (
+        "the constraint on attribute {attribute} can never be met: {problem}",
+        "correct the constraint or the selectors; waiting for these devices cannot help",
+        Actor.OWNER,
+    )
     NO_MATCH = (
         "no device matches request {request}",
         "check the selectors of the claim and its DeviceClass",
@@ -510,6 +515,11 @@ class Cause(Enum):
     NOTHING_TO_JOIN = (
         "node(s) without room on a device that is locked to the values of a claim with NeverSetLock",
         "start a pod with the same values that may set the lock",
+        Actor.OWNER,
+    )
+    NEVER_ENOUGH = (
+        "node(s) whose matching devices cannot meet all requests and constraints, even if all are free",
+        "ask for less, or check the constraints",
         Actor.OWNER,
     )
     NO_DEVICE = (

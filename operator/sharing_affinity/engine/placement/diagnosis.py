@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
 from sharing_affinity.allocator.capacity import CapacityError
+from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import render
@@ -19,6 +20,9 @@ from sharing_affinity.pools import REMEDIES, PoolState
 
 def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict:
     """The verdict on a node whose device search found nothing."""
+    if (never := impossible_constraint(problem)) is not None:
+        wanted = (leaf for claim in problem.requests for leaves in claim for leaf in leaves)
+        return NodeVerdict(node.name, _unusable_pool(state, node, wanted) or never)
     verdicts: dict[tuple[str, str, str], Finding] = {}
     unmatched: Finding | None = None
     for leaves in (leaves for claim in problem.requests for leaves in claim):

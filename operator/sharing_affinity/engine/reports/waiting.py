@@ -59,11 +59,15 @@ _CLOSEST_FIRST: Final = (
     Cause.TAINTED_LATELY, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT, Cause.TOGETHER,
     # It passed the checks of the node.
     Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_LOCK, Cause.UNKNOWN_LOCK, Cause.DEVICE_TAINT, Cause.NO_POOL,
-    Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.TOO_FEW, Cause.ORDINARY_CLAIMS,
+    Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.TOO_FEW, Cause.IMPOSSIBLE_CONSTRAINT,
+    Cause.ORDINARY_CLAIMS,
     # Only other pods keep it off the node.
     *_CROWDED, Cause.REFUSED_BEFORE, Cause.COOL_DOWN,
 )  # fmt: skip
-_VAGUE: Final = (Cause.CLOSED, Cause.NOTHING_TO_JOIN, Cause.NO_MATCH, Cause.NODE_AFFINITY, Cause.NO_DEVICE)
+_VAGUE: Final = (
+    Cause.CLOSED, Cause.NOTHING_TO_JOIN, Cause.NEVER_ENOUGH, Cause.NO_MATCH, Cause.NODE_AFFINITY,
+    Cause.NO_DEVICE,
+)  # fmt: skip
 """Reasons of nodes that were not examined, or that were never meant for the pod."""
 _RANK: Final = {
     cause: rank
