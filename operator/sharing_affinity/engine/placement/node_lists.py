@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from itertools import chain, filterfalse
 from typing import Final
 
+from sharing_affinity.allocator.sieve import Sieve
 from sharing_affinity.engine.state.node_index import NodeRooms, Wanted
 
 _FEW: Final = 100
@@ -35,12 +36,13 @@ Names = Fitting | NodeRooms | Sequence[str]
 
 
 class Tier:
-    """The nodes of several lists, as far as ``only`` allows them."""
+    """The nodes of several lists, as far as ``only`` allows them. Iteration also applies ``sieve``."""
 
-    __slots__ = ("_only", "lists")
+    __slots__ = ("_only", "lists", "sieve")
 
     def __init__(self, lists: Sequence[Fitting | Sequence[str]], only: Collection[str] | None) -> None:
         self.lists, self._only = lists, only
+        self.sieve: Sieve | None = None
 
     def __len__(self) -> int:
         """An upper bound."""
@@ -78,6 +80,8 @@ class Tier:
     def _kept(self, names: Iterator[str], avoided: Iterable[Collection[str]]) -> Iterator[str]:
         for others in filter(None, avoided):
             names = filterfalse(others.__contains__, names)
+        if self.sieve is not None:
+            names = filter(self.sieve.__getitem__, names)
         return filter(self.__contains__, names)
 
 

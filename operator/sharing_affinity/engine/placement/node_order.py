@@ -2,7 +2,8 @@
 
 Only nodes are tried that have a matching device for the first request, clean or locked to the same keys. The
 node selector and affinity of the pod narrow the choice further. A request that can only join a lock
-takes the place of the first request, and clean devices do not count for it.
+takes the place of the first request, and clean devices do not count for it. For a pod with several devices, a
+sieve leaves out the nodes with too few usable devices.
 
 Without scoring, the first node by name that fits wins. With scoring, :mod:`sample` draws from these lists.
 """
@@ -14,6 +15,7 @@ from heapq import merge
 from itertools import chain
 from typing import Final, NamedTuple
 
+from sharing_affinity.allocator.sieve import Sieve, Wish
 from sharing_affinity.api import Claim, Device, KeyMap, Node, Pod, ResourceSlice
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
@@ -62,6 +64,7 @@ class Choice(NamedTuple):
     """By request and alternative."""
     only_joins: bool = False
     """Whether the nodes are those of a request that needs a lock that exists already."""
+    sieve: Sieve | None = None
 
     def tiers(self, pack: bool) -> Iterator[tuple[str, bool]]:
         """The nodes in order, and whether each is a packed one."""
@@ -72,7 +75,8 @@ class Choice(NamedTuple):
             for name in merge(*lists) if len(lists) > 1 else chain(*lists):
                 if name not in seen:
                     seen.add(name)
-                    yield name, is_packed
+                    if self.sieve is None or self.sieve[name]:
+                        yield name, is_packed
 
     def _allowed(self, names: Names) -> Iterable[str]:
         if self.only is None:
@@ -108,7 +112,29 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
             anywhere |= bool(matches.elsewhere)
     if anywhere:
         matching = [sorted(state.nodes)] if only_joins else free
-    return Choice(tuple(packed), tuple(free), tuple(matching), only, why, supplies, only_joins)
+    sieve = None
+    if len(requests) > 1 or pod_claims.ours[0].constraints or any(way.spec.count > 1 for way in requests[0]):
+        wishes = [
+            [_wish(state, reader, pod_claims, way) for way in ways] for ways in filter(_local, requests)
+        ]
+        sieve = Sieve(pod_claims.ours, wishes, state.options.kubernetes_version, state.device_index.offers)
+        for supply in chain.from_iterable(supplies):
+            supply.packed.sieve = supply.open.sieve = sieve
+    return Choice(tuple(packed), tuple(free), tuple(matching), only, why, supplies, only_joins, sieve)
+
+
+def _local(ways: Sequence[Alternative]) -> bool:
+    """Whether the stocks of a node have all devices that a request may get there."""
+    return not any(way.spec.admin or any(m.elsewhere for m in way.matches) for way in ways)
+
+
+def _wish(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, way: Alternative) -> Wish:
+    keys = {
+        (pool.driver, pool.extractors): found.keys
+        for pool, _ in reader.extractor_sets(way)
+        if isinstance(found := reader.keys_of(pod_claims, pool, way.claim, way.name), Extracted)
+    }
+    return Wish(way.claim, way.name, way.spec, way.matches[0].where.stocks if way.matches else {}, keys)
 
 
 def _supply(

@@ -29,6 +29,13 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
         for name in sorted({n for names in choice.matching for n in names})
         if name in nodes and name not in verdicts and (only is None or name in only)
     ]
+    if choice.sieve is not None and len(left) > detail:
+        # The nodes where waiting can help decide the advice, so they are examined first.
+        emptied = choice.sieve.if_emptied()
+        left.sort(key=lambda node: not emptied[node.name])
+        if never := sum(not emptied[node.name] for node in left[detail:]):
+            rest[Cause.NEVER_ENOUGH()] = never
+            del left[-never:]
     for node in left[:detail]:
         if attempt.fits(node) or attempt.victims(node):
             attempt.search(node)

@@ -22,6 +22,7 @@ from typing import Final
 
 from sharing_affinity.allocator import Candidate, NodePool, Selectors
 from sharing_affinity.allocator.selectors import Verdict
+from sharing_affinity.allocator.sieve import OfferCache
 from sharing_affinity.api import DeviceClass, RequestSpec
 from sharing_affinity.engine.hints import Hint, Hints, indexed
 from sharing_affinity.engine.queue.turns import Turns
@@ -41,7 +42,7 @@ _FEW: Final = 8
 """Pods with more signatures are looked up one after another; see :meth:`DeviceIndex.require`."""
 _POOL: Final = 100
 """Bytes of each pool in a signature. A pool that matches takes :data:`_MATCH` more."""
-_MATCH: Final = 700
+_MATCH: Final = 1000
 _CANDIDATE: Final = 150
 _TURN: Final = 1_000_000
 """CEL cost after which the next namespace has its turn. A usual selector costs less on all devices of a large
@@ -109,6 +110,7 @@ class DeviceIndex:
         self._queue: Turns[str, Signature] = Turns(room // 8)
         self._working: dict[Signature, Iterator[int]] = {}
         self._spent = 0
+        self.offers = OfferCache()
 
     def pool_changed(self, pool: PoolId) -> None:
         """The devices, the state or the extractors of a pool may have changed."""

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.slices import Capacity
 from sharing_affinity.locks import Ledger, LockState, Occupancy
@@ -115,6 +116,7 @@ class Place:
     locked: Mapping[KeyMap, int]
     total: Room
     clean_devices: int = 0
+    stock: Stock | None = field(default=None, compare=False)
 
 
 @dataclass(slots=True)
@@ -139,18 +141,26 @@ class NodeIndex:
     """The places of all affinity pools with a matching device, and their sums.
 
     ``openings`` covers pools that belong to one node, ``tallies`` all pools. ``nodes`` are all nodes with a
-    matching device.
+    matching device, and ``stocks`` are those devices.
     """
 
     places: dict[tuple[str, str], Place] = field(default_factory=dict)
     openings: dict[ExtractorSet, Openings] = field(default_factory=dict)
     tallies: dict[ExtractorSet, Tally] = field(default_factory=dict)
     nodes: NodeRooms = field(default_factory=NodeRooms)
+    stocks: dict[str, list[Stock]] = field(default_factory=dict, compare=False)
 
     def put(self, pool: tuple[str, str], place: Place | None) -> None:
         """Replace the place of a pool; ``None`` removes it."""
         before = self.places.get(pool)
-        if before == place:
+        if before is not None and before.stock is not None:
+            self.stocks[before.node].remove(before.stock)
+            if not self.stocks[before.node]:
+                del self.stocks[before.node]
+        if place is not None and place.stock is not None:
+            self.stocks.setdefault(place.node, []).append(place.stock)
+        if place is not None and before == place:
+            self.places[pool] = place
             return
         if before is not None:
             _remove(self, before)
@@ -178,6 +188,7 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
     devices = clean_devices = 0
     clean: Room | None = None
     total: Room = {}
+    states: list[Occupancy] = []
     driver, name, occupancy_of = pool.driver, pool.name, ledger.occupancy
     for device in pool.devices:
         if device.device.name not in matching:
@@ -187,6 +198,7 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
         whole = _room(capacities, _NOTHING)
         total = _larger(total, whole) if devices > 1 else whole
         occupancy = occupancy_of((driver, name, device.device.name))
+        states.append(occupancy)
         if occupancy.state is LockState.CLEAN:
             clean = whole if clean is None else _larger(clean, whole)
             clean_devices += 1
@@ -199,9 +211,8 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
                 if pool.preferred:
                     for entry in (with_preferred(occupancy.keys, pair) for pair in occupancy.preferred()):
                         keys[entry] = _larger(keys.get(entry, left), left)
-    return Place(
-        pool.node_name, (pool.driver, pool.extractors), keys, clean, devices, locked, total, clean_devices
-    )
+    node, stock = pool.node_name, Stock(pool, matching, states) if pool.node_name else None
+    return Place(node, (driver, pool.extractors), keys, clean, devices, locked, total, clean_devices, stock)
 
 
 def with_preferred(lock: KeyMap, preferred: tuple[str, str]) -> KeyMap:

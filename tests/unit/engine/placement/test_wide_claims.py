@@ -1,0 +1,253 @@
+"""Pods with many devices: the search prunes, the index rules out nodes, and the answer stays right."""
+
+from __future__ import annotations
+
+import pytest
+from harness import objects as o
+from harness.worlds import World, devices
+
+from sharing_affinity.allocator import Search, sieve
+from sharing_affinity.api.findings import Actor, Cause
+from sharing_affinity.engine import Placed
+from sharing_affinity.engine.placement.placer import DETAIL
+
+GPU = "gpu.example.com"
+ROOT = "resource.kubernetes.io/pcieRoot"
+SAME, DIFFERENT = {"matchAttribute": ROOT}, {"distinctAttribute": ROOT}
+BROKEN = {"taints": [{"key": "broken", "effect": "NoSchedule"}]}
+EIGHT = range(8)
+BASE = (
+    o.device_class(),
+    o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]),
+    o.affinity_driver([], GPU),
+    o.fence_rule(GPU),
+)
+
+
+def at(root):
+    return {} if root is None else {ROOT: {"int": root}}
+
+
+def gpus(node, roots=EIGHT, first=(), **more):
+    """Exclusive GPUs by their PCIe roots. ``first`` are further fields of the first one."""
+    found = [{"name": f"gpu{i}", "attributes": at(root), **more} for i, root in enumerate(roots)]
+    found[0].update(first)
+    return [o.node(node), o.device_slice(found, f"{node}-gpus", node, driver=GPU)]
+
+
+def nics(node, roots=EIGHT, slots="16"):
+    found = [o.device(f"eth{i}", slots, attributes=at(root)) for i, root in enumerate(roots)]
+    return [o.node(node), o.metadata_slice(pool=node), o.device_slice(found, pool=node)]
+
+
+def used(node, gpu=0, share=None):
+    claim = o.claim(f"{node}-gpu{gpu}", requests=[o.request("nic", "gpu")])
+    return o.allocated(claim, f"gpu{gpu}", pool=node, share=share, driver=GPU)
+
+
+def locked(node, nic=0):
+    return o.allocated(o.claim(f"{node}-eth{nic}", "other"), f"eth{nic}", pool=node)
+
+
+def gpu(name="gpu", count=1):
+    return o.request(name, "gpu", count=count)
+
+
+def either(*counts):
+    ways = [{"name": f"of{count}", "deviceClassName": "gpu", "count": count} for count in counts]
+    return {"name": "gpu", "firstAvailable": ways}
+
+
+PAIRS = {
+    "requests": [request for i in EIGHT for request in (gpu(f"gpu{i}"), o.request(f"nic{i}"))],
+    "constraints": [{**SAME, "requests": [f"gpu{i}", f"nic{i}"]} for i in EIGHT],
+}
+SINGLE_NICS = [o.request(f"nic{i}") for i in EIGHT]
+SUBNETS = [o.config(o.nic(f"net{i}"), [f"nic{i}"]) for i in EIGHT]
+SHARED = {"allowMultipleAllocations": True, "capacity": {o.SLOTS: {"value": "4"}}}
+SHORT = {
+    "in use": ({"requests": [gpu(count=16)]}, lambda n: [*gpus(n, range(16)), used(n)]),
+    "tainted": ({"requests": [gpu(count=16)]}, lambda n: gpus(n, range(16), BROKEN)),
+    "locked": ({"requests": [o.request(count=16)]}, lambda n: [*nics(n, range(16)), locked(n)]),
+    "together": ({"requests": [gpu("a", 8), gpu("b", 8)]}, lambda n: [*gpus(n, range(16)), used(n)]),
+    "no alternative": ({"requests": [either(16, 15)]}, lambda n: gpus(n, range(14))),
+    "slots": ({"requests": SINGLE_NICS}, lambda n: nics(n, range(7), "1")),
+    "a subnet each": ({"requests": SINGLE_NICS, "configs": SUBNETS}, lambda n: [*nics(n), locked(n)]),
+    "one value": (
+        {"requests": [gpu(count=16)], "constraints": [SAME]},
+        lambda n: gpus(n, [0] * 15 + [1] * 15),
+    ),
+    "distinct values": (
+        {"requests": [gpu(count=8)], "constraints": [DIFFERENT]},
+        lambda n: gpus(n, [*range(7)] * 3),
+    ),
+    "pairs, GPU in use": (PAIRS, lambda n: [*gpus(n), *nics(n), used(n)]),
+    "pairs, shared GPU in use": (PAIRS, lambda n: [*gpus(n, **SHARED), *nics(n), used(n, share="")]),
+    "pairs, NIC locked": (PAIRS, lambda n: [*gpus(n), *nics(n), locked(n)]),
+    "pairs, uneven roots": (PAIRS, lambda n: [*gpus(n, [0] * 5 + [1] * 3), *nics(n, [0] * 4 + [1] * 4, "1")]),
+}
+"""Claims, each with the objects of a node that just cannot serve it."""
+
+
+@pytest.fixture
+def searches(monkeypatch):
+    """All searches that have run."""
+    found, run = [], Search.run
+    monkeypatch.setattr(Search, "run", lambda search: found.append(search) or run(search))
+    return found
+
+
+def crowd(equip, number=DETAIL + 8):
+    return [raw for index in range(number) for raw in equip(f"node-{index:03}")]
+
+
+def causes(refusal):
+    return {finding.cause: number for finding, number in refusal.diagnosis.counts().items()}
+
+
+def category(w):
+    w.turns()
+    w.turns()
+    return [(group.category, group.finding.cause) for group in w.engine.waiting_pods()]
+
+
+@pytest.mark.parametrize("case", SHORT)
+def test_a_search_that_cannot_succeed_ends_early(case, searches):
+    claim, equip = SHORT[case]
+    World(*BASE, *equip("node-a")).refuse("pod", "A", **claim)
+    assert 0 < max(search.steps for search in searches) < 200
+
+
+def test_requests_of_several_claims_count_together(searches):
+    w = World(*BASE, *gpus("node-a", range(16)), used("node-a"))
+    w.show(*(o.claim(name, requests=[gpu(count=8)]) for name in "ab"), o.pod("pod", "ab"))
+    assert causes(w.decide("pod")) == {Cause.IN_USE: 1}
+    assert max(search.steps for search in searches) < 200
+
+
+@pytest.mark.parametrize(
+    ("roots", "claim", "taken"),
+    [
+        ([0] * 19 + [1] * 20, {"requests": [gpu(count=20)], "constraints": [SAME]}, range(19, 39)),
+        (range(19), {"requests": [either(20, 10)]}, range(10)),
+    ],
+)
+def test_a_solution_behind_a_dead_end_is_found(roots, claim, taken, searches):
+    assert World(*BASE, *gpus("node-a", roots)).place("pod", **claim) == [f"gpu{i}" for i in taken]
+    assert searches[-1].steps < 2000
+
+
+def test_pruning_hides_no_error():
+    failing = o.request("b", "gpu", selectors=[o.cel('device.attributes["x.example.com"].missing == 1')])
+    requests = [gpu("a", 8), failing, gpu("c", 17)]
+    w = World(*BASE, *gpus("node-a", [0] * 7 + [1] * 9))
+    refusal = w.refuse("pod", requests=requests, constraints=[{**SAME, "requests": ["a"]}])
+    assert causes(refusal) == {Cause.CANNOT_JUDGE: 1}
+
+
+def test_a_claim_may_join_a_lock_that_the_search_has_not_set_yet():
+    w = World(*BASE, *gpus("node-a", [0] * 7 + [1] * 8), *nics("node-a"))
+    constraints = [{**SAME, "requests": ["gpu"]}]
+    w.show(
+        o.claim("sets", "A", requests=[gpu(count=8), o.request()], constraints=constraints),
+        o.claim("joins", "A", labels={"sharingaffinity.dev/strategy": "NeverSetLock"}),
+        o.pod("pod", ["sets", "joins"]),
+    )
+    assert devices(w.decide("pod"))[-2:] == ["eth0", "eth0"]
+
+
+@pytest.mark.parametrize("case", SHORT)
+def test_nodes_with_too_few_usable_devices_are_searched_only_for_the_diagnosis(case, searches):
+    claim, equip = SHORT[case]
+    refusal = World(*BASE, *crowd(equip), scoring=True).refuse("pod", "A", **claim)
+    assert len(searches) == DETAIL
+    assert sum(causes(refusal).values()) == DETAIL + 8
+
+
+@pytest.mark.parametrize(("scoring", "nodes"), [(False, 10), (True, 10), (True, 120)])
+def test_only_the_free_node_is_searched(scoring, nodes, searches):
+    claim, equip = SHORT["pairs, NIC locked"]
+    w = World(*BASE, *crowd(equip, nodes), *gpus("node-z"), *nics("node-z"), scoring=scoring)
+    assert w.try_place("pod", "A", **claim).node == "node-z"
+    assert len(searches) == 1
+
+
+def test_a_request_may_take_devices_of_several_pools():
+    more = o.device_slice([{"name": "gpu0"}], "more", "more", driver=GPU, nodeName="node-a")
+    rack = o.device_slice([{"name": "gpu0"}], "rack", "rack", driver=GPU, allNodes=True)
+    for pool in (more, rack):
+        assert World(*BASE, *gpus("node-a", [0]), pool).place("pod", requests=[gpu(count=2)]) == ["gpu0"] * 2
+
+
+@pytest.mark.parametrize(
+    ("case", "holder"), [("in use", "node-039-gpu0"), ("pairs, NIC locked", "node-039-eth0")]
+)
+def test_a_release_on_a_node_that_was_ruled_out_wakes_the_pod(case, holder):
+    claim, equip = SHORT[case]
+    w = World(*BASE, *crowd(equip), scoring=True)
+    w.add("pod", "A", **claim)
+    assert [found for found, _ in category(w)] == ["shortage"]
+    w.release(holder)
+    assert w.turns() == {"pod"}
+    assert category(w) == []
+
+
+def test_small_nodes_do_not_hide_a_node_where_waiting_helps():
+    w = World(*BASE, *crowd(lambda n: gpus(n, range(4))), *gpus("node-z"), used("node-z"))
+    refusal = w.refuse("pod", requests=[gpu(count=8)])
+    assert causes(refusal) == {Cause.IN_USE: 1, Cause.TOO_FEW: DETAIL - 1, Cause.NEVER_ENOUGH: 9}
+    assert category(w) == [("shortage", Cause.IN_USE)]
+
+
+def test_a_withheld_pool_is_not_called_too_small():
+    w = World(*BASE, *crowd(lambda n: [*nics(n), o.metadata_slice(pool=n, count=3)]))
+    assert causes(w.refuse("pod", "A", requests=[o.request(count=2)])).keys() == {Cause.NO_POOL, Cause.CLOSED}
+
+
+def test_the_cache_of_offers_is_bounded(monkeypatch):
+    monkeypatch.setattr(sieve, "_ROOM", 2000)
+    claim, equip = SHORT["in use"]
+    w = World(*BASE, *crowd(equip), *gpus("node-z", range(16)))
+    assert isinstance(w.try_place("pod", **claim), Placed)
+    assert len(w.engine._state.device_index.offers) < 10
+
+
+@pytest.mark.parametrize(
+    ("roots", "requests", "constraint", "problem"),
+    [
+        ([None, None], [gpu(), o.request()], SAME, "no device for request gpu has it"),
+        ([None, None], [either(2, 1)], DIFFERENT, "no device for request gpu has it"),
+        ([8, 9], [gpu(), o.request()], SAME, "too few devices have the same value"),
+        ([0, 1], [gpu(count=2)], SAME, "too few devices have the same value"),
+        ([0, 0], [gpu(count=2)], DIFFERENT, "too few devices have different values"),
+    ],
+)
+@pytest.mark.parametrize("busy", [False, True])
+def test_a_constraint_that_can_never_be_met_is_the_users_mistake(roots, requests, constraint, problem, busy):
+    holders = [used("node-a"), locked("node-a")] * busy
+    w = World(*BASE, *gpus("node-a", roots), *nics("node-a"), *holders)
+    refusal = w.refuse("pod", "A", requests=requests, constraints=[constraint])
+    assert f"attribute {ROOT} can never be met: {problem}" in refusal.message
+    assert "cannot help" in refusal.message
+    assert Cause.IMPOSSIBLE_CONSTRAINT.actor is Actor.OWNER
+    assert category(w) == [("user", Cause.IMPOSSIBLE_CONSTRAINT)]
+
+
+def test_an_impossible_constraint_is_the_users_mistake_on_many_nodes_too():
+    w = World(*BASE, *crowd(lambda n: gpus(n, [None])))
+    refusal = w.refuse("pod", requests=[gpu()], constraints=[SAME])
+    assert causes(refusal) == {Cause.IMPOSSIBLE_CONSTRAINT: DETAIL, Cause.NEVER_ENOUGH: 8}
+    assert category(w) == [("user", Cause.IMPOSSIBLE_CONSTRAINT)]
+
+
+def test_a_constraint_that_another_node_can_meet_later_is_a_shortage():
+    w = World(*BASE, *gpus("node-a", [0, 1]), *gpus("node-b", [0, 0]), used("node-b"))
+    assert "Wait until" in w.refuse("pod", requests=[gpu(count=2)], constraints=[SAME]).message
+    assert category(w) == [("shortage", Cause.IN_USE)]
+
+
+def test_a_constraint_is_not_blamed_for_too_few_devices_or_a_withheld_pool():
+    w = World(*BASE, *gpus("node-a", [0, 1]))
+    assert causes(w.refuse("pod", requests=[gpu(count=3)], constraints=[SAME])) == {Cause.TOO_FEW: 1}
+    w.show(o.device_slice([{"name": "gpu0"}], "more", "more", count=2, driver=GPU, nodeName="node-a"))
+    assert causes(w.refuse("two", requests=[gpu(count=2)], constraints=[SAME])) == {Cause.NO_POOL: 1}
