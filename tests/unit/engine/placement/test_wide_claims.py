@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 from harness import objects as o
+from harness.node_groups import Scaling, node_group
+from harness.preempting import Preempting
 from harness.worlds import World, devices
 
 from sharing_affinity.allocator import Search, sieve
@@ -137,12 +139,13 @@ def test_a_solution_behind_a_dead_end_is_found(roots, claim, taken, searches):
     assert searches[-1].steps < 2000
 
 
-def test_pruning_hides_no_error():
+@pytest.mark.parametrize(("aligned", "cause"), [(9, Cause.CANNOT_JUDGE), (7, Cause.TOO_FEW)])
+def test_pruning_neither_hides_nor_adds_an_error(aligned, cause):
     failing = o.request("b", "gpu", selectors=[o.cel('device.attributes["x.example.com"].missing == 1')])
     requests = [gpu("a", 8), failing, gpu("c", 17)]
-    w = World(*BASE, *gpus("node-a", [0] * 7 + [1] * 9))
+    w = World(*BASE, *gpus("node-a", [0] * 7 + [1] * aligned))
     refusal = w.refuse("pod", requests=requests, constraints=[{**SAME, "requests": ["a"]}])
-    assert causes(refusal) == {Cause.CANNOT_JUDGE: 1}
+    assert causes(refusal) == {cause: 1}
 
 
 def test_a_claim_may_join_a_lock_that_the_search_has_not_set_yet():
@@ -172,6 +175,13 @@ def test_only_the_free_node_is_searched(scoring, nodes, searches):
     assert len(searches) == 1
 
 
+def test_a_node_is_ruled_out_once_its_devices_are_taken(searches):
+    w = World(*BASE, *gpus("node-a"), *gpus("node-b"))
+    assert w.try_place("two", requests=[gpu(count=2)]).node == "node-a"
+    assert w.try_place("eight", requests=[gpu(count=8)]).node == "node-b"
+    assert len(searches) == 2
+
+
 def test_a_request_may_take_devices_of_several_pools():
     more = o.device_slice([{"name": "gpu0"}], "more", "more", driver=GPU, nodeName="node-a")
     rack = o.device_slice([{"name": "gpu0"}], "rack", "rack", driver=GPU, allNodes=True)
@@ -190,6 +200,28 @@ def test_a_release_on_a_node_that_was_ruled_out_wakes_the_pod(case, holder):
     w.release(holder)
     assert w.turns() == {"pod"}
     assert category(w) == []
+
+
+def test_a_holder_is_evicted_from_a_node_that_was_ruled_out():
+    w = Preempting("evict", *o.equipped("node-a"))
+    w.start("holder", "A")
+    w.show(o.claim("waiter", "B", requests=[o.request(count=2)]), o.pod("waiter", priority=10))
+    w.wait(10)
+    assert w.evicted == ["holder"]
+    w.end("holder")
+    assert w.devices("waiter") == ["eth1", "eth2"]
+
+
+def test_a_node_is_planned_only_while_the_existing_one_is_ruled_out():
+    w = Scaling(node_group())
+    w.boot("node-a")
+    w.wait(10)
+    w.start("holder", "A")
+    w.show(o.claim("waiter", "B", requests=[o.request(count=2)]), o.pod("waiter"))
+    w.wait(10)
+    assert w.plan().nodes.total() == 1
+    w.release("holder")
+    assert w.plan().nodes.total() == 0
 
 
 def test_small_nodes_do_not_hide_a_node_where_waiting_helps():
