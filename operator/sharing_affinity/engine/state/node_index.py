@@ -189,14 +189,16 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
     clean: Room | None = None
     total: Room = {}
     states: list[Occupancy] = []
+    published: object = None
     driver, name, occupancy_of = pool.driver, pool.name, ledger.occupancy
     for device in pool.devices:
         if device.device.name not in matching:
             continue
         devices += 1
         capacities = device.device.distinct_capacity or device.device.capacity
-        whole = _room(capacities, _NOTHING)
-        total = _larger(total, whole) if devices > 1 else whole
+        if device.device.capacity_json != published:  # the devices of a pool are mostly alike
+            published, whole = device.device.capacity_json, _room(capacities, _NOTHING)
+            total = _larger(total, whole) if devices > 1 else whole
         occupancy = occupancy_of((driver, name, device.device.name))
         states.append(occupancy)
         if occupancy.state is LockState.CLEAN:
