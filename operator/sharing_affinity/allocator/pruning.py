@@ -94,7 +94,8 @@ class Pruner:
             return False
         if len(candidates) < devices:
             return True
-        return self._fails(count, [[count.need(leaf, devices, candidates)]], (leaf.claim, request))
+        started = [[count.need(leaf, devices, candidates)]] if devices else []
+        return self._fails(count, started, (leaf.claim, request))
 
     def _fails(self, count: Count, requests: list[list[Need]], after: tuple[int, int]) -> bool:
         for ways in self._following(after):

@@ -37,7 +37,9 @@ from sharing_affinity.pools import Pool
 _COUNT: Final = attrgetter("count")
 _NOTHING: Final[Mapping[str, Quantity]] = {}
 _PRUNE_AFTER: Final = 32
-"""Steps that cost about as much as an attempt to prune. The first attempt comes after them."""
+"""Steps before the first attempt to prune. A shorter search costs less than the attempt."""
+_STEPS_PER_PROBE: Final = 8
+"""Steps that pay for counting one device. After an attempt in vain, the search takes them before the next."""
 
 
 class _Outcome(Enum):
@@ -67,8 +69,10 @@ class Search:
         self._demands: dict[tuple[int, int], Demand] = {}
         self._pruner: Pruner | None = None
         self._prune_at = _PRUNE_AFTER
-        self._probes = 0
+        self._spent = 0
         self._hopeless = False
+        self._eager = 0
+        """After a dead end, each next choice is checked at once, until this many checks were in vain."""
         self.steps = 0
         self.backtracks = 0
 
@@ -220,6 +224,11 @@ class Search:
             if not self._take(leaf, candidate):
                 self._tx.undo(mark)
                 continue
+            if self._eager and self._is_dead_end(
+                request, leaf, leaf.count - index - 1, order[position + 1 :]
+            ):
+                self._tx.undo(mark)
+                continue
             outcome = self._place_device(request, leaf, order, index + 1, position + 1)
             if outcome is _Outcome.DONE:
                 return outcome
@@ -242,13 +251,15 @@ class Search:
             self._pruner = Pruner(problem)
             self._hopeless = self._pruner.is_hopeless(Search(problem, self._ledger)._count(0))
         # Pruning has a budget of its own, so that it never takes steps from the search.
-        if self._hopeless or self._probes > problem.max_steps:
+        if self._hopeless or self._spent > problem.max_steps:
             return self._hopeless
         count = self._count(leaf.claim)
         dead_end = self._pruner.is_dead_end(count, request, leaf, devices, rest)
-        self._probes += count.probes + _PRUNE_AFTER
+        cost = (count.probes + _PRUNE_AFTER) * _STEPS_PER_PROBE
+        self._spent += cost
+        self._eager = 2 if dead_end else max(self._eager - 1, 0)
         if not dead_end:
-            self._prune_at = self.steps + count.probes + _PRUNE_AFTER
+            self._prune_at = self.steps + cost
         return dead_end
 
     def _count(self, first: int) -> Count:

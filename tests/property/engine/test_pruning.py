@@ -97,6 +97,7 @@ def run(problem, ledger, prune_after):
     """The solution, None or the error, and the steps."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(search, "_PRUNE_AFTER", prune_after)
+        patch.setattr(search, "_STEPS_PER_PROBE", 0)
         running = Search(problem, ledger)
         try:
             return running.run(), running.steps

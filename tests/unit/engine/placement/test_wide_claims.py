@@ -131,12 +131,13 @@ def test_requests_of_several_claims_count_together(searches):
     ("roots", "claim", "taken"),
     [
         ([0] * 19 + [1] * 20, {"requests": [gpu(count=20)], "constraints": [SAME]}, range(19, 39)),
+        ([*range(4)] * 15 + [4] * 16, {"requests": [gpu(count=16)], "constraints": [SAME]}, range(60, 76)),
         (range(19), {"requests": [either(20, 10)]}, range(10)),
     ],
 )
 def test_a_solution_behind_a_dead_end_is_found(roots, claim, taken, searches):
     assert World(*BASE, *gpus("node-a", roots)).place("pod", **claim) == [f"gpu{i}" for i in taken]
-    assert searches[-1].steps < 2000
+    assert searches[-1].steps < 1000
 
 
 @pytest.mark.parametrize(("aligned", "cause"), [(9, Cause.CANNOT_JUDGE), (7, Cause.TOO_FEW)])
