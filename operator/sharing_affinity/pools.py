@@ -213,6 +213,10 @@ def validate(
     tainted = any(d.fenced for d in devices) or any(
         t.is_fence for s in all_slices for d in s.devices for t in d.taints
     )
+    # Some drivers withdraw the devices that are in use. The rule fences whatever returns.
+    emptied = declared is not None and not devices and not all_metadata
+    emptied = emptied and any((rule_fences or r.stable) and r.fences(driver, name, "") for r in rules)
+    tainted |= emptied
     own = bool(all_metadata) or any(s.extractors for s in all_slices)
     declared = declared if tainted and not own else None
     preferred = declared.preferred if declared is not None else ()
@@ -348,7 +352,7 @@ def _bad_extractors(facts: _Facts) -> _Verdict | None:
 
 
 def _without_fence(facts: _Facts) -> _Verdict | None:
-    if facts.fenced:
+    if facts.fenced or (facts.declared is not None and not facts.devices):
         return None
     bare = next((device.name for device in facts.devices if not device.fenced), "")
     lacks = f"device {bare} lacks the taint {names.FENCE_KEY}:{names.FENCE_EFFECT}"

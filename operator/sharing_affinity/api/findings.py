@@ -140,6 +140,22 @@ class Cause(Enum):
         "check that the driver's pods run on the nodes",
         Actor.DRIVER,
     )
+    WITHDRAWN = (
+        "no published device matches request {request}, and driver {driver} has withdrawn {devices} "
+        "device(s) that are in use",
+        "wait until one is released; `kubectl sharing-affinity locks` lists their holders",
+        Actor.NOBODY,
+    )
+    AWAITS_BINDING = (
+        "device {device} of claim {claim} waits for its binding condition {condition}",
+        "wait until driver {driver} sets it; after a timeout, the claim is allocated again",
+        Actor.DRIVER,
+    )
+    FAILED_BINDING = (
+        "device {device} of claim {claim} has the binding failure condition {condition}",
+        "wait until the claim is allocated again; if this repeats, read the log of driver {driver}",
+        Actor.DRIVER,
+    )
     BOUND = (
         "the pod has a node, and its claims are allocated",
         "if it does not start, see its Events with `kubectl describe pod`",
@@ -501,11 +517,6 @@ class Cause(Enum):
         "node(s) on which kube-scheduler just refused the pod",
         "wait a minute; Events of kube-scheduler on the pod tell why it refused",
         Actor.NOBODY,
-    )
-    NOT_SEARCHED = (
-        "node(s) were not searched, after too many devices had been tried on others",
-        "simplify the claims: fewer requests, or fewer constraints",
-        Actor.OWNER,
     )
     CLOSED = (
         "node(s) whose matching devices are locked to other values, used up or withheld",

@@ -33,6 +33,7 @@ from sharing_affinity.nodes import label_names, static_reason
 from sharing_affinity.pools import Pool
 
 _ANY: Final = RequestSpec("", (), "ExactCount", 1, False, (), {})
+_ABSENT: Final = (Cause.NO_DEVICES, Cause.WITHDRAWN)
 _ONLY_JOINS: Final = attrgetter("only_joins")
 
 
@@ -130,12 +131,15 @@ class ClaimReader:
             if pod.group and self._lacks_group(pod):
                 return Unplaced(Reason.NO_NODE, Cause.MISSING_GROUP(group=pod.group))
             unmatched = problem is None and self._unmatched(pod_claims.others)
+            several = len(pod_claims.alternatives) > 1  # a single request of the operator's has a match
+            if several and (absent := self._unmatched(pod_claims.ours)) and absent.cause in _ABSENT:
+                unmatched = absent
             if unmatched:
                 # The pod cannot run, whatever the operator allocates.
                 return Unplaced(Reason.NO_NODE, unmatched, hints=frozenset({hints.ORDINARY_POOLS}))
             return problem if problem is not None else pod_claims
         finding = self._unmatched(pod_claims.others)
-        if finding is not None and finding.cause is Cause.NO_DEVICES:
+        if finding is not None and finding.cause in _ABSENT:
             return Unplaced(Reason.NO_NODE, finding)
         unpublished = finding is not None and finding.cause is Cause.NOTHING_PUBLISHED
         if unpublished and not pod.node_name and (awaited := self._awaited_group(open_claims)):
@@ -206,11 +210,25 @@ class ClaimReader:
                 if not any(classes):
                     device_class = request.alternatives()[0][1].device_class
                     return Cause.MISSING_CLASS(claim=name, device_class=device_class)
-                empty = {p.driver: p for p in state.pools.values() if p.affinity and not p.listed}
-                for driver, pool in sorted(empty.items()):
-                    if any(known and state.device_index.may_match(known, driver) for known in classes):
-                        return Cause.NO_DEVICES(driver=driver, pool=pool.name, problem=pool.message)
-                return Cause.NOTHING_PUBLISHED(claim=name, request=request.name)
+                known = list(filter(None, classes))
+                return self._absent(request.name, known) or Cause.NOTHING_PUBLISHED(
+                    claim=name, request=request.name
+                )
+        return None
+
+    def _absent(self, request: str, classes: Sequence[DeviceClass]) -> Finding | None:
+        """Find a driver of the operator's that may serve a request, but does not publish its devices."""
+        state = self._state
+        for driver in sorted({pool.driver for pool in state.pools.values() if pool.affinity}):
+            if any(state.device_index.may_match(known, driver) for known in classes):
+                pools = [pool for pool in state.pool_cache.published_by(driver) if pool.affinity]
+                listed = {(*pool.id, device.name) for pool in pools for device in pool.listed}
+                for pool in (pool for pool in pools if not pool.listed and not pool.usable):
+                    return Cause.NO_DEVICES(driver=driver, pool=pool.name, problem=pool.message)
+                if held := {device for device in state.ledger.devices() if device[0] == driver} - listed:
+                    return Cause.WITHDRAWN(request=request, driver=driver, devices=len(held))
+                if not listed:
+                    return Cause.NO_DEVICES(driver=driver, pool=pools[0].name, problem="its slices are empty")
         return None
 
     def signatures(self, claims: Iterable[Claim]) -> Iterator[Signature]:

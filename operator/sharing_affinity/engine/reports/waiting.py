@@ -156,7 +156,7 @@ class _Drivers:
             for device in verdict.devices:
                 if device.reason == finding:
                     return device.driver
-        if finding.cause.actor is Actor.DRIVER and (named := dict(finding.names).get("driver")):
+        if finding.cause is not Cause.NO_CSI_DRIVER and (named := dict(finding.names).get("driver")):
             return named
         classes = (spec.device_class for spec in _specs(self._state, key))
         return next(filter(None, map(self._only_driver, classes)), "")

@@ -15,6 +15,7 @@ from sharing_affinity.nodes.domains import HOSTNAME
 _SHORTAGES: Final = (
     Cause.NO_GROUP_DEVICE,
     Cause.NO_DEVICES,
+    Cause.WITHDRAWN,
     Cause.NOTHING_PUBLISHED,
     Cause.GANG_WITHOUT_ROOM,
 )
