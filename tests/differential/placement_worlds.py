@@ -15,6 +15,7 @@ APPS, ZONES = ("web", "db", "cache"), ("a", "b", "c")
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 LVM, EBS = "lvm.example.com", "ebs.csi.aws.com"
+GPU, GPU_DRIVER = "nvidia.com/gpu", "gpu.nvidia.com"
 CONTAINER = {"name": "main", "image": "none"}
 TAINTS = {"gpu": "NoSchedule", "broken": "NoExecute", "spot": "PreferNoSchedule", "old": "PreferNoSchedule"}
 
@@ -30,6 +31,9 @@ def common():
         yield made("scheduling.k8s.io/v1", "PriorityClass", name, value=value)
     yield made("scheduling.k8s.io/v1", "PriorityClass", "polite", value=40, preemptionPolicy="Never")
     yield o.device_class()
+    yield o.device_class(
+        "gpu", selectors=[o.cel(f'device.driver == "{GPU_DRIVER}"')], extendedResourceName=GPU
+    )
     yield v.csi_driver(LVM, storageCapacity=True, preventPodSchedulingIfMissing=True)
     yield v.storage_class("local")
     yield v.storage_class("zonal", CSI, zones=ZONES[:2])
@@ -60,6 +64,10 @@ def _owner_kind(app):
     return "StatefulSet" if app == "db" else "ReplicaSet"
 
 
+def _limits(pod):
+    return pod["spec"]["containers"][0]["resources"].setdefault("limits", {})
+
+
 class World(Random):
     """``objects`` exist before the ``running`` pods and the ``probes``. ``owned``: PVCs by pod name."""
 
@@ -80,6 +88,7 @@ class World(Random):
         for minute, pod in enumerate(self.sample(self.running, len(self.running))):
             pod["status"] = {"phase": "Running", "startTime": f"2026-01-01T00:{minute:02}:00Z"}
         self.probes = [self._preemptor() if self.one_in(5) else self._probe() for _ in range(probes)]
+        self._add_gpus(Random(seed))
 
     def one_in(self, number):
         return self.randrange(number) == 0
@@ -123,6 +132,30 @@ class World(Random):
             spec = {"selector": self._selector(), "minAvailable": 1}
             status = {"disruptionsAllowed": self.choice((0, 0, 1))}
             yield made("policy/v1", "PodDisruptionBudget", app, namespace, spec=spec, status=status)
+
+    def _add_gpus(self, random):
+        """A node has GPUs of a device plugin, or of a driver that kube-scheduler allocates from, or none."""
+        for node in [raw for raw in self.objects if raw["kind"] == "Node"]:
+            name, source = node["metadata"]["name"], random.choice(("plugin", "driver", "both", ""))
+            if source in ("plugin", "both"):
+                node["status"]["allocatable"][GPU] = random.choice("012")
+            if source in ("driver", "both"):
+                gpus = [{"name": f"gpu-{index}"} for index in range(random.randint(1, 2))]
+                self.objects.append(o.device_slice(gpus, f"{name}-gpus", name, driver=GPU_DRIVER))
+                if random.random() < 0.4:
+                    claim = o.claim(f"gpu-of-{name}", requests=[o.request("gpu", "gpu")])
+                    self.objects.append(
+                        o.allocated(
+                            claim, "gpu-0", pool=name, share=None, requests=["gpu"], driver=GPU_DRIVER
+                        )
+                    )
+                    self.objects[-1]["metadata"]["finalizers"] = ["resource.kubernetes.io/delete-protection"]
+            here = [pod for pod in self.running if pod["spec"]["nodeName"] == name]
+            for pod in here[:1] if node["status"]["allocatable"].get(GPU, "0") != "0" else ():
+                _limits(pod)[GPU] = "1"
+        for probe in self.probes:
+            if random.random() < 0.2:
+                _limits(probe)[GPU] = random.choice("112")
 
     # Volumes.
 

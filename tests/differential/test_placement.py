@@ -12,6 +12,7 @@ from collections import Counter
 import pytest
 from differential import kube_scheduler, placement_worlds
 from differential.kube_scheduler import PROFILES, create, delete, key_of
+from differential.placement_worlds import GPU
 from harness import objects as o
 from harness.worlds import World
 
@@ -27,6 +28,7 @@ FILTERS = {
     "HOST_PORTS", "POD_AFFINITY", "POD_ANTI_AFFINITY", "EXISTING_ANTI_AFFINITY", "SPREAD", "SPREAD_LABEL",
     "MISSING_PVC", "LOST_PVC", "FOREIGN_PVC", "UNBOUND_PVC", "VOLUME_AFFINITY", "VOLUME_ZONE", "NO_VOLUME",
     "NO_STORAGE", "NO_CSI_DRIVER", "VOLUME_LIMIT", "VOLUME_IN_USE", "DISK_IN_USE",
+    "GPU of a device plugin", "GPU of a driver",
 }  # fmt: skip
 SCORES = {
     "TaintToleration", "NodeAffinity", "PodTopologySpread", "InterPodAffinity", "DynamicResources",
@@ -85,6 +87,10 @@ def covered(engine, pod, theirs):
     yield (
         "preempts" if theirs.victims else ("no node", "one node", "several nodes")[min(2, len(theirs.scores))]
     )
+    if GPU in spec["containers"][0]["resources"].get("limits", {}):
+        for node in theirs.scores:
+            has_plugin = engine.objects["Node", "", node]["status"]["allocatable"].get(GPU, "0") != "0"
+            yield "GPU of a device plugin" if has_plugin else "GPU of a driver"
     for plugin in leads(theirs.scores):
         by_default = plugin == "PodTopologySpread" and "topologySpreadConstraints" not in spec
         yield "default spreading" if by_default else plugin

@@ -9,7 +9,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.command_errors import CommandError, suggestion
 from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
-from sharing_affinity.inspection import missing_keys, odd_holders, offline, preemption
+from sharing_affinity.inspection import binding_conditions, missing_keys, odd_holders, offline, preemption
 from sharing_affinity.inspection.simulation import Simulation, elsewhere
 
 OUTAGE = "OperatorUnavailable"
@@ -46,6 +46,12 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         "unseen": [],
     }
     placed = simulation.decisions.get(key)
+    if key not in simulation.decisions and (binding := binding_conditions.unmet(simulation, pod)):
+        return content | {
+            "node": None,
+            "message": "its claims are allocated",
+            "finding": finding_fields(binding),
+        }
     if content["node"] is not None and not isinstance(placed, Placed):
         return content | _with_allocation(simulation, pod, content["node"])
     # A claim of a bound pod gets another allocation only after a while.

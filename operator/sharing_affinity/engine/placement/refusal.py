@@ -55,7 +55,7 @@ def awaited(attempt: Attempt) -> Hints:
         found.add(hints.VOLUMES)
         if attempt.volumes_refused:
             found.add(hints.room_on(hints.ANYWHERE))
-    if pod_claims.others:
+    if pod_claims.others or attempt.mapped:
         found.add(hints.ORDINARY_POOLS)
     if attempt.looks_around:
         around = {hints.ANYWHERE} if state.usage.is_repelling else namespaces_around(pod_claims.pod)
