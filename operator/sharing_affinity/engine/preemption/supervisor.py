@@ -126,7 +126,6 @@ class Supervisor:
     def _check(self, plan: Plan, now: float) -> Ending | None:
         """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
         state, pod, content = self._state, plan.waiter, plan.content
-        plan.check_at = now + CHECK
         evicts = state.options.lock_preemption == LockPreemption.EVICT and pod.preempts
         if content.victims and (content.evicted or not evicts):
             return Ending.UNFIT
@@ -136,6 +135,7 @@ class Supervisor:
             return Ending.UNFIT
         if not self._admission.attempt(pod.key, now, lambda attempt: self._fits(plan, attempt)):
             return Ending.UNFIT
+        plan.check_at = now + CHECK
         if evicts and self._admission.may_evict(pod):
             self._admission.offer(pod)  # a budget may allow evictions now
         return None

@@ -1,0 +1,5 @@
+"""The pure engine in a model of a cluster, where each prediction is played out.
+
+`workloads` draws the input, `cluster` plays Kubernetes, and `judge` says what fits, by code of its own.
+`predictions` compares the engine's answers with what then happens. A `history` is one seeded run.
+"""

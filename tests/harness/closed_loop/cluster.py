@@ -1,0 +1,367 @@
+"""Plays the API server, kube-scheduler, the controllers, the kubelets and an autoscaler for one engine."""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from copy import copy
+
+from harness.closed_loop import workloads
+from harness.closed_loop.judge import Held, Scene
+from harness.node_groups import Scaling, node_group
+from harness.volumes import ZONE
+from harness.worlds import START
+from sharing_affinity.api.marks import GUARD_ENTRY
+from sharing_affinity.api.placeholders import NAMESPACE
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine import Placed
+from sharing_affinity.engine.types import Evict
+
+TICK = 10.0
+TIMES = {"close_after": 10.0, "reopen_after": 60.0, "eviction_deadline": 30.0, "grace": 20.0}
+
+
+class Broken(AssertionError):  # noqa: N818 - a verdict
+    """A promise does not hold. The message begins with its name."""
+
+    def __init__(self, promise, detail):
+        super().__init__(f"{promise}: {detail}")
+        self.promise = promise
+
+
+class Cluster(Scaling):
+    """``log`` has all that was done. ``on_plan`` is called with each new plan of the preemption of locks."""
+
+    def __init__(self, machine=workloads.PLAIN, mode="off", most=0):
+        group = [node_group(maxNodes=most, startupTimeoutSeconds=60)] if most else []
+        super().__init__(*workloads.setting(), *group, mode=mode, closed_share=1.0, **TIMES)
+        self.machine, self.autoscaling = machine, bool(most)
+        self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
+        self.log, self.ran, self.made = [], {}, 0
+        self.on_plan = lambda cluster, plan: None
+
+    def fork(self, **attributes):
+        """A copy under a new leader, in which to play a prediction out."""
+        other = copy(self)
+        for name, value in vars(self).items():
+            setattr(other, name, copy(value) if isinstance(value, dict | list | set) else value)
+        other._uuids, other._serial = (itertools.count(10**6) for _ in range(2))
+        vars(other).update(attributes, now=START)  # a standby that has watched from the start
+        other.fail_over()
+        other.now = self.now
+        other.engine.resume_plans(other.now)
+        return other
+
+    # What the objects say.
+
+    def named(self, kind, namespace=""):
+        return {key[2]: raw for key, raw in self.objects.items() if key[:2] == (kind, namespace)}
+
+    def node_of(self, pod):
+        return self.objects["Pod", "default", pod]["spec"].get("nodeName", "")
+
+    def waiting(self):
+        """The pods without a node, in kube-scheduler's order."""
+        pods = (pod for pod in self.asks_of if not self.node_of(pod) and pod not in self.ends_at)
+        return sorted(pods, key=lambda pod: -self.asks_of[pod].priority)
+
+    def scene(self, priority=0):
+        """Nominated pods count for pods that do not have a higher ``priority``."""
+        where = {pod: node for pod, node in self.nominated.items() if self.asks_of[pod].priority >= priority}
+        where |= {pod: node for pod in self.asks_of if (node := self.node_of(pod))}
+        held = {}
+        for pod, ask in self.asks_of.items():
+            for claim, want in ask.claims(pod).items():
+                if allocation := self.status_of(claim).get("allocation"):
+                    results = allocation["devices"]["results"]
+                    held[claim] = Held(results[0]["pool"], tuple(r["device"] for r in results), want)
+        zones = {name: raw["metadata"]["labels"][ZONE] for name, raw in self.named("Node").items()}
+        return Scene(self.machine, dict(self.asks_of), zones, where, held, frozenset(self.ends_at))
+
+    def status_of(self, claim):
+        return self.objects["ResourceClaim", "default", claim].get("status") or {}
+
+    def set_status(self, claim, **status):
+        """The operator removes the record of a claim that has lost its allocation."""
+        raw = {**self.objects["ResourceClaim", "default", claim], "status": status}
+        self.show(raw, *([] if status else [{**raw, "metadata": {**raw["metadata"], "annotations": {}}}]))
+
+    # Input.
+
+    def add_node(self, zone="a"):
+        self.made += 1
+        name = f"node-{self.made:02}"
+        node = workloads.node(name, zone)
+        node["metadata"]["creationTimestamp"] = format_time(self.now)
+        self.show(node, *workloads.slices(name, self.machine))
+        if self.machine.agent:
+            self.put(self.create(workloads.AGENT), name)
+        return name
+
+    def remove_node(self, name):
+        for pod in [pod for pod in self.asks_of if name in (self.node_of(pod), self.nominated.get(pod))]:
+            self.end_pod(pod)
+        for pod, raw in self.named("Pod", NAMESPACE).items():
+            if raw["spec"].get("nodeName") == name:
+                self.gone("Pod", pod, NAMESPACE)
+        self.hide(name, 0)
+        self.away = {key: entry for key, entry in self.away.items() if not key[1].startswith(name)}
+        self.gone("Node", name)
+
+    def hide(self, node, seconds, kinds=("ResourceSlice",)):
+        """Let the objects of a node vanish for a while."""
+        for kind in kinds:
+            for name, raw in self.named(kind).items():
+                if name.startswith(node):
+                    self.away[kind, name] = self.now + seconds, raw
+                    self.gone(kind, name)
+
+    def deploy(self, ask, replicas=1):
+        self.show(*([workloads.pod_group(ask)] if ask.gang else []))
+        self.replicas[ask] = replicas
+        return [self.create(ask) for _ in range(replicas)]
+
+    def retire(self, ask):
+        del self.replicas[ask]
+        for pod in [pod for pod, own in self.asks_of.items() if own == ask]:
+            self.delete(pod)
+
+    def create(self, ask):
+        self.made += 1
+        self.now += 1.0
+        name = f"{ask.app}-{self.made:03}"
+        self.asks_of[name] = ask
+        own = (
+            workloads.claim(claim, want, name) for claim, want in ask.claims(name).items() if not want.name
+        )
+        self.show(*own, workloads.pod(name, ask, format_time(self.now)))
+        return name
+
+    def delete(self, pod):
+        if not self.node_of(pod):
+            self.end_pod(pod)
+        elif pod not in self.ends_at:
+            self.ends_at[pod] = self.now + self.asks_of[pod].grace
+            self.change(("default", pod), "metadata", deletionTimestamp=format_time(self.ends_at[pod]))
+
+    def end_pod(self, pod):
+        self.ends_at.pop(pod, None)
+        self.nominated.pop(pod, None)
+        self.gone("Pod", pod, "default")
+        for claim, want in self.asks_of.pop(pod).claims(pod).items():
+            status = self.status_of(claim)
+            others = [user for user in status.get("reservedFor", ()) if user["name"] != pod]
+            if not want.name:
+                self.gone("ResourceClaim", claim, "default")
+            elif others != status.get("reservedFor", []):
+                self.set_status(claim, **(status | {"reservedFor": others} if others else {}))
+
+    # Time.
+
+    def wait(self, seconds):
+        for _ in range(round(seconds / TICK)):
+            self.now += TICK
+            for key, (until, raw) in list(self.away.items()):
+                if until <= self.now:
+                    del self.away[key]
+                    self.show({**raw, "metadata": {**raw["metadata"], "uid": f"uid-{key}-{self.now}"}})
+            for pod in [pod for pod, until in self.ends_at.items() if until <= self.now]:
+                self.end_pod(pod)
+            self.replace_pods()
+            self.run()
+            self.release_claims()
+            if self.autoscaling:
+                self.autoscale()
+
+    def come_to_rest(self, quiet=80.0):
+        """Wait until nothing was done for a while. Closings repeat by design, and do not count."""
+        for _ in range(12):
+            before = len(self.log)
+            self.wait(quiet)
+            if not (self.ends_at or self.away or any(done != "close" for done, *_ in self.log[before:])):
+                return
+        busy = Counter(done for done, *_ in self.log[before:])
+        raise Broken("nodes come to rest" if busy["add"] else "pods come to rest", self.log[before:])
+
+    def replace_pods(self):
+        live = Counter(ask for pod, ask in self.asks_of.items() if pod not in self.ends_at)
+        for ask, replicas in self.replicas.items():
+            for _ in range(replicas - live[ask] if ask.controller else 0):
+                self.create(ask)
+
+    # The operator.
+
+    def run(self):
+        for _ in range(400):
+            if not self.turn():
+                return
+        raise Broken("the engine comes to rest", self.log[-6:])
+
+    def turn(self):
+        self.extract()
+        self.count_budgets()
+        self.engine.plan(self.now)
+        plans = self.engine.plans()
+        for plan in plans:
+            if ("close", plan.pod[1], plan.since) not in self.log:
+                self.log.append(("close", plan.pod[1], plan.since))
+                self.on_plan(self, plan)
+        orders = self.engine.review_plans(self.now).orders
+        for order in orders:
+            self.obey(order)
+        decided = self.engine.work(self.now, self.new_uuid, iter((True, False)).__next__)
+        placed = [one.decision for one in decided if isinstance(one.decision, Placed)]
+        for decision in placed:
+            self.write(decision)
+            self.log.append(("allocate", decision.pod[1], decision.node))
+            if not self.scene().is_sound(decision.node):
+                raise Broken("devices are never overbooked or mixed", self.log[-1])
+        bound = self.schedule()
+        for name in (one.pod[1] for one in placed if not one.victims):
+            if name in self.waiting() and not self.asks_of[name].gang:
+                self.log.append(("refuse", name))
+        self.events += [(notice.reason, notice.name, notice.message) for notice in self.engine.notices()]
+        return orders or decided or bound or self.engine.extract(0) or self.engine.next_at() <= self.now
+
+    def obey(self, order):
+        if not isinstance(order, Evict):
+            return super().obey(order)
+        for pod in (victim.name for victim in order.victims):
+            if self.allowed(self.asks_of[pod]) == 0:
+                return None
+            self.log.append(("evict", pod, order.pod[1]))
+            self.delete(pod)
+        return None
+
+    def allowed(self, ask):
+        if ask.spare is None or ask not in self.replicas:
+            return None
+        pods = (pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at)
+        return max(0, ask.spare - self.replicas[ask] + sum(bool(self.node_of(pod)) for pod in pods))
+
+    def count_budgets(self):
+        known = self.named("PodDisruptionBudget", "default")
+        for ask in self.replicas:
+            stored = known[ask.app]["status"]["disruptionsAllowed"] if ask.app in known else None
+            if self.allowed(ask) != stored:
+                self.show(workloads.budget(ask, self.allowed(ask)))
+
+    def release_claims(self):
+        for release in self.engine.releases(self.now):
+            status = self.status_of(release.name)
+            self.log.append(("release", release.name))
+            self.set_status(
+                release.name, **({"allocation": status["allocation"]} if status.get("reservedFor") else {})
+            )
+
+    # kube-scheduler.
+
+    def schedule(self):
+        """Bind the pods whose claims are allocated. Returns whether anything was done."""
+        before, scene = len(self.log), self.scene()
+        for pod in self.waiting():
+            ask = self.asks_of[pod]
+            claims = ask.claims(pod)
+            if self.node_of(pod) or not claims.keys() <= scene.held.keys():
+                continue
+            if ask.gang:
+                self._schedule_gang(ask)
+                continue
+            scene = self.scene(ask.priority)
+            if node := next((node for node in scene.zones if scene.has_room(pod, node)), ""):
+                self.put(pod, node)
+            elif claims and not (ask.preempts and self._preempt(pod, scene)):
+                self._clear(pod)
+            scene = self.scene()
+        return len(self.log) > before
+
+    def _schedule_gang(self, ask):
+        scene, found = self.scene(), {}
+        for pod in (pod for pod in self.waiting() if self.asks_of[pod] == ask):
+            if ask.claims(pod).keys() <= scene.held.keys():
+                for node in [node for node in scene.zones if scene.has_room(pod, node)]:
+                    scene.where[pod] = found[pod] = node
+        if sum(self.asks_of[pod] == ask for pod in scene.where) >= ask.gang:
+            for pod, node in found.items():
+                self.put(pod, node)
+
+    def _preempt(self, pod, scene):
+        """Nominate a pod, and delete as few pods of lower priority as it needs."""
+        ask = self.asks_of[pod]
+        node = scene.held[next(iter(ask.claims(pod)))].node
+        victims = [other for other in scene.pods_on(node) if self.asks_of[other].priority < ask.priority]
+        if node not in scene.zones or not scene.without(victims, scene.held).has_room(pod, node):
+            return False
+        if self.nominated.get(pod) == node and self.ends_at.keys() & victims:
+            return True
+        for other in sorted(victims, key=lambda other: -self.asks_of[other].priority):
+            if scene.without({*victims} - {other}, scene.held).has_room(pod, node):
+                victims.remove(other)
+        for other in victims:
+            self.delete(other)
+        self.nominate(pod, node)
+        self.log.append(("preempt", pod, victims))
+        return True
+
+    def nominate(self, pod, node):
+        self.nominated = {name: there for name, there in (self.nominated | {pod: node}).items() if there}
+        self.change(("default", pod), "status", nominatedNodeName=node)
+
+    def _clear(self, pod):
+        """Deallocate a claim that only this pod has reserved."""
+        if pod in self.nominated:
+            self.nominate(pod, "")
+        for claim in self.asks_of[pod].claims(pod):
+            if {user["name"] for user in self.status_of(claim).get("reservedFor", ())} <= {pod}:
+                self.log.append(("clear", claim))
+                self.set_status(claim)
+                return
+
+    def put(self, pod, node):
+        entry = {"resource": "pods", "name": pod, "uid": f"uid-default-{pod}"}
+        for claim in self.asks_of[pod].claims(pod):
+            status = self.status_of(claim)
+            others = [user for user in status.get("reservedFor", ()) if user not in (entry, GUARD_ENTRY)]
+            self.set_status(claim, **status | {"reservedFor": [*others, entry]})
+        self.nominated.pop(pod, None)
+        raw = self.objects["Pod", "default", pod]
+        status = {"phase": "Running", "startTime": format_time(self.now), "nominatedNodeName": ""}
+        status["conditions"] = [{"type": "PodScheduled", "status": "True"}]
+        self.show({**raw, "spec": {**raw["spec"], "nodeName": node}, "status": {**raw["status"], **status}})
+        self.log.append(("bind", pod, node))
+        self.ran[pod] = node
+
+    # The autoscaler.
+
+    def autoscale(self):
+        """Steer, bind the ask pods or add their nodes, and remove the nodes that nothing keeps."""
+        self.round()
+        for name in self.asks():
+            ask, scene = self.engine.fleet("nics", NAMESPACE).asks, self.scene()
+            pod = next(pod for pod in ask if pod.meta.name == name)
+            taken = self.kept() | {other.node_name for other in ask}
+            zones = zones_of(pod.node_affinity)
+            used = Counter()
+            for other, node in scene.where.items():
+                used[node] += scene.asks[other].cpu
+            room = workloads.CPUS - pod.requests.get("cpu", 0) / 1000
+            free = (
+                n for n, zone in scene.zones.items() if n not in taken and zone in zones and used[n] <= room
+            )
+            if not (node := next(free, "")):
+                node = self.add_node(zones[0])
+                self.log.append(("add", node))
+            self.change((NAMESPACE, name), "spec", nodeName=node)
+        while any("nodeName" in raw["spec"] for raw in self.placeholders("ask")) and not self.away:
+            self.round()  # the operator takes a fraction of a second to make room for the real pods
+        scene = self.scene()
+        taken = self.kept() | {raw["spec"].get("nodeName") for raw in self.placeholders("ask")}
+        taken |= {node for pod, node in scene.where.items() if scene.asks[pod] != workloads.AGENT}
+        for node in sorted(scene.zones.keys() - taken - {held.node for held in scene.held.values()}):
+            self.log.append(("remove", node))
+            self.remove_node(node)
+
+
+def zones_of(selector):
+    """The zones in which a new node meets the selector."""
+    return [zone for zone in workloads.ZONES if selector is None or selector.matches("new", {ZONE: zone})]

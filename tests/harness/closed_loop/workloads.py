@@ -1,0 +1,198 @@
+"""The machines and pods of a history: as values for the judge, and as objects for the engine."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from harness import objects as o
+from harness import volumes as v
+from harness.node_groups import POOL
+from harness.volumes import HOST, ZONE
+
+CPUS, SLOTS, UNITS = 8, 4, 2
+ZONES = ("a", "b")
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+
+
+class Machine(NamedTuple):
+    """The nodes of a history. ``units``: what each device draws from the counter of its node."""
+
+    units: dict[str, int]
+    agent: bool = False
+    """Whether a DaemonSet runs a pod on each."""
+
+
+PLAIN = Machine({"eth0": 0, "eth1": 0})
+SPLIT = Machine({"half-0": 1, "half-1": 1, "whole": 2})
+
+
+class Want(NamedTuple):
+    """A claim. Without a ``name``, each pod has its own. Without a subnet, it has no key."""
+
+    subnet: str
+    slots: int = 1
+    count: int = 1
+    name: str = ""
+
+
+class Ask(NamedTuple):
+    """The pods of one workload. ``volume`` is ReadWriteOncePod. ``disk`` serves one pod of each node."""
+
+    app: str
+    wants: tuple[Want, ...] = ()
+    cpu: int = 1
+    priority: int = 0
+    preempts: bool = True
+    zone: str = ""
+    avoids: str = ""
+    spreads: bool = False
+    volume: str = ""
+    disk: str = ""
+    gang: int = 0
+    spare: int | None = None
+    """The maxUnavailable of its PodDisruptionBudget."""
+    grace: int = 10
+    controller: str = "ReplicaSet"
+
+    def claims(self, pod):
+        return {want.name or f"{pod}-{index}": want for index, want in enumerate(self.wants)}
+
+
+AGENT = Ask("agent", priority=1000, controller="DaemonSet")
+SHARED = (Want("a", name="uplink"), Want("b", 2, name="backbone"))
+
+
+def draw_machine(random):
+    return random.choice((PLAIN, PLAIN, SPLIT))._replace(agent=random.random() < 0.3)
+
+
+def draw_workload(random, app):
+    """Return an `Ask`, and the number of its pods."""
+
+    def sometimes(share, *values, usual=""):
+        return random.choice(values) if random.random() < share else usual
+
+    def want():
+        subnet = sometimes(0.97, *"abcd")
+        return Want(subnet, random.choice((1, 1, 1, 2, 4)), sometimes(0.1, 2, usual=1))
+
+    replicas, cpu = random.choice((1, 1, 2, 3, 4)), random.choice((0, 1, 1, 2, 3, 5))
+    if random.random() < 0.12:
+        return Ask(app, cpu=random.choice((2, 5)), preempts=False), random.randint(1, 2)
+    wants = (want(), *sometimes(0.15, [want()], usual=[]))
+    if gang := sometimes(0.1, 2, 3, usual=0):
+        return Ask(app, wants, cpu, gang=gang, controller=""), gang
+    shared = sometimes(0.15, *SHARED)
+    zone = sometimes(0.1, *ZONES)
+    ask = Ask(
+        app,
+        (shared, *wants[1:]) if shared else wants,
+        cpu,
+        priority=random.choice((0, 0, 0, 10, 100)),
+        preempts=random.random() < 0.9,
+        zone=zone,
+        avoids=sometimes(0.15, app, app, "agent", "w0"),
+        spreads=not zone and random.random() < 0.1,
+        volume=sometimes(0.1, "data"),
+        disk=sometimes(0.1, "lun"),
+        spare=sometimes(0.2, 0, 1, usual=None),
+        grace=random.choice((0, 10, 25)),
+        controller=sometimes(0.7, "ReplicaSet"),
+    )
+    return ask, replicas
+
+
+def setting():
+    """The objects that every history has."""
+    return [
+        o.affinity_driver(),
+        o.fence_rule(added="2025-01-01T00:00:00Z"),
+        v.volume("data", storage_class="", phase="Bound"),
+        v.claim("data", "data", storage_class="", accessModes=["ReadWriteOncePod"]),
+        *(claim(want.name, want) for want in SHARED),
+    ]
+
+
+def node(name, zone):
+    return o.node(name, {**POOL, ZONE: zone}, allocatable={"cpu": str(CPUS)})
+
+
+def slices(name, machine):
+    def drawing(units):
+        return {"consumesCounters": [{"counterSet": "card", "counters": _units(units)}]} if units else {}
+
+    devices = [o.device(one, str(SLOTS), fence=False, **drawing(n)) for one, n in machine.units.items()]
+    if not any(machine.units.values()):
+        return [o.device_slice(devices, pool=name)]
+    counters = [{"name": "card", "counters": _units(UNITS)}]
+    return [
+        o.device_slice(devices, pool=name, count=2),
+        o.device_slice(name=f"{name}-counters", pool=name, count=2, sharedCounters=counters),
+    ]
+
+
+def _units(number):
+    return {"units": {"value": str(number)}}
+
+
+def claim(name, want, pod=""):
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": f"uid-default-{pod}", "controller": True}
+    requests = [o.request(slots=str(want.slots), count=want.count)]
+    return o.claim(name, want.subnet or None, requests=requests, ownerReferences=[owner] if pod else [])
+
+
+def pod(name, ask, created):
+    entries, statuses = [], []
+    for index, (own, want) in enumerate(ask.claims(name).items()):
+        source = {"resourceClaimName": own} if want.name else {"resourceClaimTemplateName": ask.app}
+        entries.append({"name": f"c{index}", **source})
+        statuses += [] if want.name else [{"name": f"c{index}", "resourceClaimName": own}]
+    spec = {
+        **o.cpu(str(ask.cpu)),
+        "resourceClaims": entries,
+        "priority": ask.priority,
+        "preemptionPolicy": "PreemptLowerPriority" if ask.preempts else "Never",
+        "terminationGracePeriodSeconds": ask.grace,
+        "nodeSelector": {ZONE: ask.zone} if ask.zone else {},
+        "volumes": v.mounts(ask.volume) if ask.volume else [],
+    }
+    if ask.disk:
+        iscsi = {"targetPortal": "portal", "iqn": f"iqn.2026-01.com.example:{ask.disk}", "lun": 0}
+        spec["volumes"].append({"name": ask.disk, "iscsi": iscsi})
+    if ask.avoids:
+        term = {"topologyKey": HOST, "labelSelector": _selector(ask.avoids)}
+        spec["affinity"] = {"podAntiAffinity": {REQUIRED: [term]}}
+    if ask.spreads:
+        rule = {"topologyKey": ZONE, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}
+        spec["topologySpreadConstraints"] = [{**rule, "labelSelector": _selector(ask.app)}]
+    if ask.gang:
+        spec["schedulingGroup"] = {"podGroupName": ask.app}
+    raw = o.pod(name, created=created, status={"resourceClaimStatuses": statuses}, **spec)
+    raw["metadata"]["labels"] = {"app": ask.app}
+    if ask.controller:
+        owner = {"apiVersion": "apps/v1", "kind": ask.controller, "name": ask.app, "uid": ask.app}
+        raw["metadata"]["ownerReferences"] = [{**owner, "controller": True}]
+    return raw
+
+
+def pod_group(ask):
+    return {
+        "apiVersion": "scheduling.k8s.io/v1beta1",
+        "kind": "PodGroup",
+        "metadata": o.meta(ask.app, "default"),
+        "spec": {"schedulingPolicy": {"gang": {"minCount": ask.gang}}},
+    }
+
+
+def budget(ask, allowed):
+    return {
+        "apiVersion": "policy/v1",
+        "kind": "PodDisruptionBudget",
+        "metadata": o.meta(ask.app, "default"),
+        "spec": {"selector": _selector(ask.app), "maxUnavailable": ask.spare},
+        "status": {"disruptionsAllowed": allowed, "observedGeneration": 0, "expectedPods": 1},
+    }
+
+
+def _selector(app):
+    return {"matchLabels": {"app": app}}
