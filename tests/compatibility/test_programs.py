@@ -1,4 +1,4 @@
-"""Python programs as a user of c90b21c wrote them. `Usage.around` is from 5305fb6."""
+"""Python programs as a user of c90b21c wrote them. `Usage.around` and `Ledger.without` are later."""
 
 import dataclasses
 import uuid
@@ -11,7 +11,7 @@ from affinity_driver import kube
 from kubernetes_cel import types
 from sharing_affinity import allocator, api, engine, nodes, pools
 from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import Ledger
+from sharing_affinity.locks import Hold, Ledger
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use:DeprecationWarning")
 
@@ -45,6 +45,14 @@ def test_a_search_without_an_engine():
     search.assert_pristine()
     assert [chosen.candidate.entry.name for (chosen,) in search.run().results] == ["eth2", "eth3", "eth2"]
     assert [type(chosen) for chosen in search.state()["results"]] == [allocator.Chosen] * 3
+
+
+def test_a_ledger_without_a_claim():
+    ledger, device = Ledger(), (objects.DRIVER, "node-a", "eth1")
+    ledger.place("uid", [(device, Hold("uid", "default", "web", "nic", "", {}, ()))])
+    with ledger.without(["uid"]):
+        assert not ledger.occupancy(device).holds
+    assert ledger.devices_of("uid") == (device,)
 
 
 def test_an_engine_with_the_callers_queue():

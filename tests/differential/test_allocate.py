@@ -23,7 +23,6 @@ from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import parse_claim, parse_kubernetes_version, quantity
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine import Applied, Options
-from sharing_affinity.engine.placement.attempt import MAX_STEPS
 from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
@@ -95,9 +94,7 @@ class Ours:
         try:
             self._look_up(state, decider, claims)
             self._extract(state, decider, pod_claims)
-            search = Search(
-                affinity_problem(state, decider.reader, pod_claims, node, 0.0, MAX_STEPS), state.ledger
-            )
+            search = Search(affinity_problem(state, decider.reader, pod_claims, node, 0.0), state.ledger)
             solution = search.run()
         except NodeError as error:
             return str(error)

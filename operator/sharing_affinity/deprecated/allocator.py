@@ -1,12 +1,13 @@
 """Importing this gives the classes of `sharing_affinity.allocator` their members and arguments of c90b21c."""
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 
 from sharing_affinity.allocator import Abort, Candidate, Leaf, Problem, Search
 from sharing_affinity.allocator.model import Requests
 from sharing_affinity.deprecated.forwarding import Arguments, accept_arguments, add_member, without
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.locks import DeviceId, Ledger
 
 
 def _lockable(requests: Requests) -> Iterator[tuple[Leaf, Candidate]]:
@@ -36,6 +37,18 @@ def _state(self: Search) -> dict[str, object]:
     return {"results": results, **{part: getattr(self, f"_{part}") for part in parts}}
 
 
+@contextmanager
+def _without(self: Ledger, uids: Iterable[str]) -> Iterator[None]:
+    held = {uid: self.holds_of(uid) for uid in uids}
+    for uid in held:
+        self.drop(uid)
+    try:
+        yield
+    finally:
+        for uid, holds in held.items():
+            self.place(uid, holds)
+
+
 accept_arguments(
     Problem,
     "claims, requests, pack, max_steps, settled=",
@@ -58,5 +71,6 @@ accept_arguments(
     "Abort(cause, pool, claim)",
 )
 add_member(Problem, "settled", _settled, "unsettled", attribute=True)
+add_member(Ledger, "without", _without, "holds_of, drop and place")
 add_member(Search, "state", _state, "the Solution of run")
 add_member(Search, "assert_pristine", Search._check_undone, "run, which checks this itself")

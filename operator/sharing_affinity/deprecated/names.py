@@ -6,7 +6,7 @@ from sharing_affinity.deprecated import first_use
 from sharing_affinity.deprecated.forwarding import Names
 
 _LIMITS = {
-    ".engine.placement.attempt": "MAX_ALL_STEPS MAX_STEPS",
+    ".allocator.budget": "MAX_ALL_STEPS MAX_STEPS",
     ".engine.placement.contest": "MAX_COMPARED",
     ".engine.placement.hand_over": "MAX_ORDINARY ORDINARY_DELAY",
     ".engine.placement.refusal": "MANY_NODES",
@@ -44,6 +44,7 @@ _TABLE = {
     },
     ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
     ".engine.placement": {**_LIMITS, ".engine.placement.placer": "Placer DETAIL REPAIR_DELAY"},
+    ".engine.placement.attempt": {".allocator.budget": "MAX_ALL_STEPS MAX_STEPS"},
     ".engine.placement.placer": _LIMITS,
     ".engine.published": {".engine.state.pool_cache": "Refreshed"},
     ".engine.releasing": {".engine.releases": "is_own"},

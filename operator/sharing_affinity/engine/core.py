@@ -28,7 +28,7 @@ from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
 from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
-from sharing_affinity.engine.scaling.planner import Planner
+from sharing_affinity.engine.scaling.planner import NodePlanner
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import (
@@ -85,7 +85,7 @@ class Engine:
         self._admission = Admission(self._state, self._placer)
         self._supervisor = Supervisor(self._state, self._admission)
         self._cycle = SchedulingCycle(self._state, self._placer, self._admission, self._supervisor)
-        self._node_planner = Planner(self._state, self._placer, self._evaluations)
+        self._node_planner = NodePlanner(self._state, self._placer, self._evaluations)
         self._note = self._state.note
 
     @property
@@ -137,7 +137,7 @@ class Engine:
         """
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:
-            decided += self._cycle.take(turn, now, new_uuid)
+            decided += self._cycle.take(turn, now, new_uuid, self.decide)
         return tuple(decided)
 
     def run_until_settled(self, now: float, new_uuid: Callable[[], str]) -> Iterator[Decided]:
@@ -149,7 +149,7 @@ class Engine:
                 pending.hurry()
             if (turn := turn or pending.next(now)) is None:
                 return
-            yield from self._cycle.take(turn, now, new_uuid)
+            yield from self._cycle.take(turn, now, new_uuid, self.decide)
 
     def waiting(self) -> Counter[Reason]:
         """The number of pending pods by reason."""

@@ -24,6 +24,7 @@ from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced
 
+Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
 _PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
 
 
@@ -40,7 +41,8 @@ class SchedulingCycle:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
         self._admission, self._supervisor = admission, supervisor
 
-    def take(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
+    def take(self, turn: Turn, now: float, new_uuid: Callable[[], str], decide: Decide) -> list[Decided]:
+        """``decide`` is :meth:`Engine.decide`, which a subclass may override."""
         state, key = self._state, turn.pod
         if state.groups.needed(state.pods[key]):
             return self._take_for_gang(turn, now, new_uuid)
@@ -51,7 +53,7 @@ class SchedulingCycle:
         if standing is not None and standing.answer is not None:
             # An equal pod was refused, and no event since then could help.
             return [self._decided(turn, standing.answer, state.pending.park(key, standing, now))]
-        return [self._end(turn, self.decide(key, now, new_uuid), like, now)]
+        return [self._end(turn, decide(key, now, new_uuid), like, now)]
 
     def _take_for_gang(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
         state, pod = self._state, self._state.pods[turn.pod]

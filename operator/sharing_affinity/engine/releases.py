@@ -145,8 +145,7 @@ def _lost(state: ClusterState, claim: Claim, allocation: Allocation, pods: list[
 
 def _can_follow(state: ClusterState, pod: Pod) -> bool:
     """Whether the pod's other claims may still be allocated on the node of the first."""
-    others = (state.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims)
-    if all(claim is None or state.allocation_of(claim) is not None for claim in others):
+    if not state.open_claims(pod):
         return True
     answer = state.pending.answer(pod.key)
     return (
@@ -185,12 +184,9 @@ class _Others:
         nodes = {claim.allocation.node for claim in claims if claim.allocation is not None}
         with WhatIf(state) as world:
             devices = {device for claim in claims for device in world.hold(claim.meta.uid, ())}
-            left = [
-                world.count(state.pods[key], "") for c in claims for key in state.pods_of_claim.get(c.key, ())
-            ]
-            groups = state.pending.waiting_for(
-                [*state.freed(devices), *map(hints.room_on, filter(None, left))]
-            )
+            users = (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim.key, ()))
+            room = [hints.room_on(node) for pod in users if (node := world.count(pod, ""))]
+            groups = state.pending.waiting_for([*state.freed(devices), *room])
             for pods in sorted(groups, key=lambda pods: _lot(next(iter(pods)), self._now)):
                 pod = next((key for key in pods if key not in self._helped and key not in own), None)
                 if pod is None:

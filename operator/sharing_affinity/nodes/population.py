@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -24,6 +24,8 @@ class Population:
     usage: Usage
     census: Census
     storage: Inventory
+    extended: Mapping[str, str]
+    """Extended resources that DeviceClasses map to devices, with the class."""
 
     def neighbours(self, pod: Pod) -> Neighbours:
         return Neighbours(pod, self.usage, self.nodes, self.census)
@@ -57,7 +59,7 @@ class Population:
             storage.supply.add(volume)
             if index % (10 * _STEP) == 0:
                 yield
-        return Population(nodes, usage, census, storage)
+        return Population(nodes, usage, census, storage, self.extended)
 
     # Only for a fork. Events change the population of the cluster.
 

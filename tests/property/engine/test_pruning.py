@@ -118,7 +118,7 @@ def test_counting_changes_no_result():
         sieve = choose(state, reader, pod_claims).sieve
         for name, node in state.nodes.items():
             try:
-                problem = affinity_problem(state, reader, pod_claims, node, w.now, 1000)
+                problem = affinity_problem(state, reader, pod_claims, node, w.now)._replace(max_steps=1000)
             except NodeError:
                 continue
             plain, all_steps = run(problem, state.ledger, 10**9)

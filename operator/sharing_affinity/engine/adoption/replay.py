@@ -183,13 +183,9 @@ class _Replay:
 
     def _crowded(self, pods: Iterable[Pod]) -> Iterator[Effect]:
         trial = self._trial
-        trial.take(
-            "ResourceClaim", (claim for claim in self._claims.values() if claim.allocation is not None)
-        )
+        trial.take("ResourceClaim", (claim for claim in self._claims.values() if claim.allocation))
         displaced: set[tuple[str, str]] = set()
-        for pool in (
-            pool for driver in self._drivers for pool in trial.state.pool_cache.published_by(driver)
-        ):
+        for pool in (pool for pool in trial.state.pools.values() if pool.driver in self._drivers):
             for device in pool.listed:
                 occupancy = trial.state.ledger.occupancy((*pool.id, device.name))
                 if occupancy.state is not LockState.UNRECONSTRUCTABLE:

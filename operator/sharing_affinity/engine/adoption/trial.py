@@ -75,9 +75,8 @@ class Trial:
             return Reach()
         key = signature(device_class, spec)
         if key not in self._reach:
-            matches = final_answer(
-                lambda: self.state.device_index.matches(device_class, spec), self._evaluate
-            )
+            look_up = partial(self.state.device_index.matches, device_class, spec)
+            matches = final_answer(look_up, self._evaluate)
             adopted = any(driver in self._drivers for driver, _ in matches.affinity)
             self._reach[key] = Reach(adopted, bool(matches.affinity), bool(matches.stock))
         return self._reach[key]

@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
-from sharing_affinity.allocator import NodeError, Search, Solution
+from sharing_affinity.allocator import NodeError, Solution
+from sharing_affinity.allocator.budget import Budget
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import ordinary
 from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.diagnosis import judge_node
-from sharing_affinity.engine.placement.fit import NO_PODS, NodeFit
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.locks import DeviceId
+from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Victims
-
-MAX_STEPS: Final = 200_000
-"""Maximum number of devices to try on one node."""
-MAX_ALL_STEPS: Final = 500_000
-_OWN_STEPS: Final = 2000
-"""Each node has these steps of its own. Longer searches share `MAX_ALL_STEPS`."""
 
 IsClosed = Callable[[DeviceId], object]
 """Whether a device is kept for another pod."""
@@ -41,15 +36,16 @@ class Attempt(NodeFit):
         is_closed: IsClosed | None = None,
         population: Population | None = None,
     ) -> None:
-        super().__init__(state, pod := pod_claims.pod, pod_claims.allocated, population)
-        self.reader, self.pod_claims, self.now, self.is_closed = reader, pod_claims, now, is_closed
+        pod, self.is_closed = pod_claims.pod, is_closed
+        super().__init__(pod, population or state.population, state.allocations(pod_claims.allocated))
+        self.state, self.reader, self.pod_claims, self.now = state, reader, pod_claims, now
         if is_closed is None and state.plans.by_device:
             self.is_closed = lambda device: state.plans.keeping_out(pod, device, now)
         self._has_history = bool(state.node_backoff.of(pod)) or any(
             claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod.key)
             for claim in pod_claims.ours
         )
-        self._steps = MAX_ALL_STEPS
+        self._budget = Budget(len(state.nodes))
         self.verdicts: dict[str, NodeVerdict] = {}
         self.retry: list[float] = []
         self.crowded: dict[str, Node] = {}
@@ -65,10 +61,10 @@ class Attempt(NodeFit):
         """Whether the pod can run on a node now, devices aside."""
         reason = self.fixed(node) or (self._setback(node) if self._has_history else None)
         if reason is None:
-            reason = self.beside(node, self._usage.load(node.meta.name))
+            reason = self.beside(node)
             if reason is None:
                 return True
-            if self.shortage(node, NO_PODS) is None:
+            if self.shortage(node) is None:
                 self.crowded[node.name] = node
         self.verdicts[node.name] = NodeVerdict(node.name, reason)
         return False
@@ -90,22 +86,19 @@ class Attempt(NodeFit):
         return Cause.REFUSED_BEFORE()
 
     def victims(self, node: Node) -> Victims | None:
-        return super().victims(node) if node.name in self.crowded else None
+        """The pods that kube-scheduler would evict on a node that does not fit. ``None``: it would not."""
+        budgets, version = self.state.surroundings.budgets, self.state.options.kubernetes_version
+        selecting = budgets.guarding if version >= V1_38 else budgets.of  # before, empty selectors had no pod
+        return self.preempted(node, selecting, version) if node.name in self.crowded else None
 
     def search(self, node: Node) -> Solution | None:
         """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`."""
-        state, steps = self.state, max(_OWN_STEPS, min(self._steps, MAX_STEPS))
+        state = self.state
         try:
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
-            problem = affinity_problem(
-                state, self.reader, self.pod_claims, node, self.now, steps, self.is_closed
-            )
-            search = Search(problem, state.ledger)
-            try:
-                solution = search.run()
-            finally:
-                self._steps -= search.steps
+            problem = affinity_problem(state, self.reader, self.pod_claims, node, self.now, self.is_closed)
+            solution = self._budget.search(problem, state.ledger)
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
             return None
@@ -117,11 +110,9 @@ class Attempt(NodeFit):
     def _search_ordinary(self, node: Node) -> None:
         others = self.pod_claims.others
         claims = (*others, *ordinary.for_resources(self.state, self.pod, node))
-        solution, rivals = ordinary.foresee(self.state, claims, node, MAX_STEPS)
+        solution, rivals = ordinary.foresee(self.state, claims, node, self._budget)
         if solution is None:
             self.full |= rivals
-            names = ", ".join(claim.meta.name for claim in claims)
-            raise NodeError(
-                Cause.ORDINARY_CLAIMS(claims=names) if others else Cause.INSUFFICIENT(resource=names)
-            )
+            who = ", ".join(claim.meta.name for claim in claims)
+            raise NodeError(Cause.ORDINARY_CLAIMS(claims=who) if others else Cause.INSUFFICIENT(resource=who))
         self.ordinary[node.name] = solution._replace(results=solution.results[: len(others)])

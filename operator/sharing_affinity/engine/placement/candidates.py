@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from sharing_affinity.allocator import Candidate, Leaf, NodeError, NodePool, Problem, capacity, pools_on_node
+from sharing_affinity.allocator.budget import MAX_STEPS
 from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.model import Requests
 from sharing_affinity.api import Claim, DeviceClass, Node, RequestSpec
@@ -36,7 +37,6 @@ def affinity_problem(
     pod_claims: PodClaims,
     node: Node,
     now: float,
-    max_steps: int,
     is_closed: Callable[[DeviceId], object] | None = None,
 ) -> Problem:
     """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged."""
@@ -49,7 +49,7 @@ def affinity_problem(
     return Problem(
         pod_claims.ours,
         requests,
-        max_steps,
+        MAX_STEPS,
         state.options.scoring,
         {
             (pool.id, leaf.claim, leaf.name): reader.keys_of(pod_claims, pool, leaf.claim, leaf.name)
@@ -76,23 +76,15 @@ def has_spare_devices(state: ClusterState, pod_claims: PodClaims) -> bool:
     )
 
 
-def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node, max_steps: int) -> Problem:
+def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node) -> Problem:
     """What the node's other pools have for claims of kube-scheduler. Raises :class:`NodeError`."""
     node_pools = state.pool_cache.node_pools(node)
     if any(node_pool.pool.state is PoolState.UNFENCED for node_pool in node_pools):
         pools = (for_scheduler(node_pool.pool) for node_pool in node_pools)
         node_pools = pools_on_node(pools, node.name, node.labels)
     requests = _Candidates(state, node_pools, False).requests(claims)
-    version = state.options.kubernetes_version
     return Problem(
-        claims,
-        requests,
-        max_steps,
-        pack=False,
-        keys={},
-        unsettled={},
-        version=version,
-        node_features=node.features,
+        claims, requests, MAX_STEPS, False, {}, {}, state.options.kubernetes_version, node.features
     )
 
 

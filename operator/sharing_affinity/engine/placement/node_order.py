@@ -114,9 +114,7 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         matching = [sorted(state.nodes)] if only_joins else free
     sieve = None
     if len(requests) > 1 or pod_claims.ours[0].constraints or any(way.spec.count > 1 for way in requests[0]):
-        wishes = [
-            [_wish(state, reader, pod_claims, way) for way in ways] for ways in filter(_local, requests)
-        ]
+        wishes = [[_wish(reader, pod_claims, way) for way in ways] for ways in filter(_local, requests)]
         sieve = Sieve(pod_claims.ours, wishes, state.options.kubernetes_version, state.device_index.offers)
         for supply in chain.from_iterable(supplies):
             supply.packed.sieve = supply.open.sieve = sieve
@@ -128,12 +126,9 @@ def _local(ways: Sequence[Alternative]) -> bool:
     return not any(way.spec.admin or any(m.elsewhere for m in way.matches) for way in ways)
 
 
-def _wish(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, way: Alternative) -> Wish:
-    keys = {
-        (pool.driver, pool.extractors): found.keys
-        for pool, _ in reader.extractor_sets(way)
-        if isinstance(found := reader.keys_of(pod_claims, pool, way.claim, way.name), Extracted)
-    }
+def _wish(reader: ClaimReader, pod_claims: PodClaims, way: Alternative) -> Wish:
+    found = reader.keyed(pod_claims, way)
+    keys = {(pool.driver, pool.extractors): one.keys for _, pool, one in found if isinstance(one, Extracted)}
     return Wish(way.claim, way.name, way.spec, way.matches[0].where.stocks if way.matches else {}, keys)
 
 
@@ -180,15 +175,11 @@ def _liked_nodes(
     """The nodes for `Supply.liked`, and the number of the request's preferred keys."""
     liked: list[Fitting | Sequence[str]] = []
     uid, most = pod_claims.ours[alternative.claim].meta.uid, 0
-    for matches in alternative.matches:
-        for extractors, pools in matches.sets.items():
-            pool = state.pools[next(iter(pools))]
-            preferred = pod_claims.preferred.get((pool.driver, uid, alternative.name))
-            extraction = reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-            if not preferred or not isinstance(extraction, Extracted):
-                continue
+    for matches, pool, extraction in reader.keyed(pod_claims, alternative):
+        preferred = pod_claims.preferred.get((pool.driver, uid, alternative.name))
+        if preferred and isinstance(extraction, Extracted):
             most = max(most, len(preferred))
-            if (openings := matches.where.openings.get(extractors)) is not None:
+            if (openings := matches.where.openings.get((pool.driver, pool.extractors))) is not None:
                 found = (openings.locked.get(with_preferred(extraction.keys, pair)) for pair in preferred)
                 liked += (Fitting(nodes, alternative.spec.capacity) for nodes in found if nodes)
             liked.append(_sharing_nodes(state, reader, pod_claims, alternative, matches, preferred))

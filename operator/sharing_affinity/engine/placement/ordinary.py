@@ -8,13 +8,14 @@ where no device plugin offers it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Final
 
 from sharing_affinity.allocator import NodeError, Problem, Search, Solution
-from sharing_affinity.allocator.model import Chosen
+from sharing_affinity.allocator.budget import Budget
+from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.api.extended_resources import claim_for_resource
 from sharing_affinity.api.lenient import lenient_claim
@@ -38,12 +39,13 @@ def for_resources(state: ClusterState, pod: Pod, node: Node) -> list[Claim]:
 
 
 def foresee(
-    state: ClusterState, claims: tuple[Claim, ...], node: Node, max_steps: int
+    state: ClusterState, claims: tuple[Claim, ...], node: Node, budget: Budget
 ) -> tuple[Solution | None, set[str]]:
     """Find devices for claims on a node, and the nodes of the pods that come first. Raises `NodeError`."""
-    problem = ordinary_problem(state, claims, node, max_steps)
-    solution = Search(problem, state.ledger).run()
-    if solution is None:
+    problem = ordinary_problem(state, claims, node)
+    if (solution := budget.search(problem, state.ledger)) is None:
+        if (never := impossible_constraint(problem)) is not None:
+            raise NodeError(never)
         return None, set()
     is_network = _is_network(problem)
     if not is_network and (elsewhere := _sharing_nodes(state, claims) - {node.name}):
@@ -51,20 +53,14 @@ def foresee(
     rivals = set()
     with WhatIf(state) as world:
         for theirs, there in islice(_coming(state, None if is_network else node), _MAX_RIVALS):
-            for claim, results in _results(state, theirs, there):
-                if claim not in claims:
+            with suppress(NodeError):
+                earlier = ordinary_problem(state, theirs, there)._replace(max_steps=_RIVAL_STEPS)
+                found = Search(earlier, state.ledger).run()
+                holds = list(tentative_holds(theirs, found)) if found else []
+                for uid in {hold.uid for _, hold in holds} - {claim.meta.uid for claim in claims}:
                     rivals.add(there.name)
-                    world.hold(claim.meta.uid, tentative_holds(claim, results))
-        return Search(problem, state.ledger).run() if rivals else solution, rivals
-
-
-def _results(
-    state: ClusterState, claims: tuple[Claim, ...], node: Node
-) -> Iterable[tuple[Claim, Sequence[Chosen]]]:
-    with suppress(NodeError):
-        if solution := Search(ordinary_problem(state, claims, node, _RIVAL_STEPS), state.ledger).run():
-            return zip(claims, solution.results, strict=True)
-    return ()
+                    world.hold(uid, [held for held in holds if held[1].uid == uid])
+        return budget.search(problem, state.ledger) if rivals else solution, rivals
 
 
 def _is_network(problem: Problem) -> bool:
@@ -84,35 +80,28 @@ def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[tuple[Clai
     coming = state.usage.coming
     for key in sorted(coming if node is None else coming.keys() & state.usage.load(node.name).pods.keys()):
         if (there := state.nodes.get(coming[key])) is not None:
-            pod, held = state.pods[key], state.ledger.devices_of
-            own = (c for c in state.claims_of(pod) if state.allocation_of(c) is None and not held(c.meta.uid))
+            pod = state.pods[key]
+            own = (claim for claim in state.open_claims(pod) if not state.ledger.devices_of(claim.meta.uid))
             implied = for_resources(state, pod, there)
-            if claims := (
-                *map(lenient_claim, own),
-                *(() if implied and _has_them(state, pod, there) else implied),
-            ):
+            implied = [] if implied and _has_claim(state, pod, there) else implied
+            if claims := (*map(lenient_claim, own), *implied):
                 yield claims, there
 
 
-def _has_them(state: ClusterState, pod: Pod, node: Node) -> bool:
+def _has_claim(state: ClusterState, pod: Pod, node: Node) -> bool:
     """Whether the claim for a pod's extended resources is allocated. The pod's spec does not name it."""
-    pools = (node_pool.pool.id for node_pool in state.pool_cache.node_pools(node))
-    holds = (
-        hold
-        for pool in pools
-        for uid in state.ledger.claims_in(pool)
-        for _, hold in state.ledger.holds_of(uid)
-    )
-    unnamed = {(hold.namespace, hold.claim) for hold in holds} - state.pods_of_claim.keys()
-    return any(state.claims[key].owner_pod == pod.meta.uid for key in unnamed if key in state.claims)
+    uids = (uid for here in state.pool_cache.node_pools(node) for uid in state.ledger.claims_in(here.pool.id))
+    keys = {(hold.namespace, hold.claim) for uid in uids for _, hold in state.ledger.holds_of(uid)}
+    unnamed = filter(None, map(state.claims.get, keys - state.pods_of_claim.keys()))
+    return any(claim.owner_pod == pod.meta.uid for claim in unnamed)
 
 
-def tentative_holds(claim: Claim, results: Sequence[Chosen]) -> Iterator[tuple[DeviceId, Hold]]:
-    """What a claim would hold after a search."""
-    for chosen in results:
-        if not chosen.leaf.spec.admin:
-            share = "foreseen" if chosen.share else ""
+def tentative_holds(claims: Sequence[Claim], solution: Solution) -> Iterator[tuple[DeviceId, Hold]]:
+    """What claims would hold after their search."""
+    for claim, results in zip(claims, solution.results, strict=True):
+        for one in (one for one in results if not one.leaf.spec.admin):
+            share = "foreseen" if one.share else ""
             yield (
-                chosen.candidate.id,
-                Hold(claim.meta.uid, *claim.key, chosen.leaf.name, share, chosen.consumed, chosen.keys),
+                one.candidate.id,
+                Hold(claim.meta.uid, *claim.key, one.leaf.name, share, one.consumed, one.keys),
             )

@@ -30,7 +30,6 @@ from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement import bind_order, hand_over, node_choice, refusal
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.queue.extraction_queue import Awaited
@@ -48,6 +47,7 @@ from sharing_affinity.engine.types import (
     Unplaced,
 )
 from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied
+from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.pools import Pool
 
 T = TypeVar("T")
@@ -159,22 +159,18 @@ class Placer:
 
     def _works_elsewhere(self, pod_claims: PodClaims, failing: Alternative) -> bool:
         """Whether another pool that the pod can use has extractors that work for the request."""
-        for alternative in next(
-            alternatives for alternatives in pod_claims.alternatives if failing in alternatives
-        ):
-            for pool, pools in self.reader.extractor_sets(alternative):
-                outcome = self.reader.outcome(pod_claims, pool, alternative.claim, alternative.name)
-                if (
-                    isinstance(outcome, Extracted | Unsatisfied)
-                    and self._witness(pod_claims, pools) is not None
-                ):
-                    return True
-        return False
+        ways = next(ways for ways in pod_claims.alternatives if failing in ways)
+        return any(
+            isinstance(self.reader.outcome(pod_claims, pool, way.claim, way.name), Extracted | Unsatisfied)
+            and self._witness(pod_claims, pools) is not None
+            for way in ways
+            for pool, pools in self.reader.extractor_sets(way)
+        )
 
     def _witness(self, pod_claims: PodClaims, pools: Iterable[tuple[str, str]]) -> Pool | None:
         """One of these pools on a node that the pod can use."""
         state = self._state
-        fit = NodeFit(state, pod_claims.pod, pod_claims.allocated)
+        fit = NodeFit(pod_claims.pod, state.population, state.allocations(pod_claims.allocated))
         for pool_id in sorted(pools):
             pool = state.pools[pool_id]
             names = {m.node_name for m in pool.members}
@@ -222,7 +218,7 @@ class Placer:
             )
         if not winner.victims and (waiting := bind_order.wait(attempt, winner.node)):
             return waiting
-        placed = self.placement(pod_claims, winner.solution, winner.node, now, new_uuid)
+        placed = self._placement(pod_claims, winner.solution, winner.node, now, new_uuid)
         if state.options.ranked:
             placed = replace(placed, ranking=node_choice.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
@@ -236,24 +232,19 @@ class Placer:
         node = state.nodes.get(pod.node_name)
         solution = attempt.search(node) if node is not None else None
         if node is not None and solution is not None:
-            return self.placement(attempt.pod_claims, solution, node, now, new_uuid)
+            return self._placement(attempt.pod_claims, solution, node, now, new_uuid)
         finding = Cause.LOST_ALLOCATION(node=pod.node_name)
         return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
     def _excluded(self, pod_claims: PodClaims) -> Excluded:
         conflicts = no_keys = 0
-        for alternative in pod_claims.holding():
-            for matches in alternative.matches:
-                for extractors, tally in matches.where.tallies.items():
-                    pools = matches.sets.get(extractors)
-                    if not pools:
-                        continue
-                    pool = self._state.pools[next(iter(pools))]
-                    keys = self.reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-                    if isinstance(keys, Extracted):
-                        conflicts += tally.locked.total() - tally.locked[keys.keys]
-                    elif isinstance(keys, Unsatisfied):
-                        no_keys += tally.devices
+        for way in pod_claims.holding():
+            for matches, pool, keys in self.reader.keyed(pod_claims, way):
+                tally = matches.where.tallies.get((pool.driver, pool.extractors))
+                if tally is not None and isinstance(keys, Extracted):
+                    conflicts += tally.locked.total() - tally.locked[keys.keys]
+                elif tally is not None and isinstance(keys, Unsatisfied):
+                    no_keys += tally.devices
         return Excluded(conflicts, no_keys)
 
     def _prefer_ordinary(
@@ -277,48 +268,24 @@ class Placer:
         finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
         return NotServed(Reason.NOT_OURS, finding, awaited, now + hand_over.ORDINARY_DELAY)
 
-    def placement(
+    def _placement(
         self, pod_claims: PodClaims, solution: Solution, node: Node, now: float, new_uuid: Callable[[], str]
     ) -> Placed:
         """Turn a solution into the writes of the claims."""
-        timestamp = format_time(now)
+        timestamp, pod = format_time(now), pod_claims.pod
+        consumer = {"resource": "pods", "name": pod.meta.name, "uid": pod.meta.uid}
         writes = []
-        for index, claim in enumerate(pod_claims.ours):
-            chosen = solution.results[index]
+        for index, (claim, chosen) in enumerate(zip(pod_claims.ours, solution.results, strict=True)):
             selected = [solution.selected[(index, i)] for i in range(len(claim.requests))]
             content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid)
             results = tuple(
-                RecordedResult(
-                    entry["request"],
-                    entry["driver"],
-                    entry["pool"],
-                    entry["device"],
-                    entry.get("shareID", ""),
-                    choice.keys,
-                )
+                RecordedResult(entry["request"], *choice.candidate.id, entry.get("shareID", ""), choice.keys)
                 for entry, choice in zip(content["devices"]["results"], chosen, strict=True)
             )
-            meta = claim.meta
+            identity = (*claim.key, claim.meta.uid, claim.meta.resource_version)
             writes.append(
-                ClaimWrite(
-                    meta.namespace,
-                    meta.name,
-                    meta.uid,
-                    meta.resource_version,
-                    content,
-                    Record("", timestamp, results),
-                    {"resource": "pods", "name": pod_claims.pod.meta.name, "uid": pod_claims.pod.meta.uid},
-                    claim.finalizers,
-                )
+                ClaimWrite(*identity, content, Record("", timestamp, results), consumer, claim.finalizers)
             )
         after = frozenset(c.meta.uid for c in pod_claims.allocated if c.meta.uid in self._state.assumed)
         excluded = self._excluded(pod_claims)
-        return Placed(
-            pod_claims.pod.key,
-            pod_claims.pod.meta.uid,
-            node.name,
-            tuple(writes),
-            after,
-            excluded,
-            solution.reused,
-        )
+        return Placed(pod.key, pod.meta.uid, node.name, tuple(writes), after, excluded, solution.reused)

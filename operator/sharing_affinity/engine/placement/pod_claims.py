@@ -162,7 +162,7 @@ class ClaimReader:
     def _needs_operator(self, pod: Pod) -> bool:
         """Whether only affinity pools can serve a request of the pod. Raises :class:`NotReady`."""
         state = self._state
-        claims = [claim for claim in state.claims_of(pod) if state.allocation_of(claim) is None]
+        claims = state.open_claims(pod)
         state.device_index.require(self.signatures(claims), pod.meta.namespace)
         requests = (ways for claim in claims for ways in self._wishes(0, claim))
         return any(map(_is_behind_fence, requests)) or self._extended_problem(pod) is not None
@@ -195,25 +195,15 @@ class ClaimReader:
 
     def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request that no device matches. Its driver may not have published any yet."""
-        state = self._state
         for claim in claims:
-            for request in claim.requests:
-                classes = [state.classes.get(spec.device_class) for _, spec in request.alternatives()]
-                if any(
-                    found.affinity or found.stock
-                    for (_, spec), known in zip(request.alternatives(), classes, strict=True)
-                    if known is not None
-                    for found in (state.device_index.matches(known, spec),)
-                ):
+            for request, ways in zip(claim.requests, self._wishes(0, claim), strict=True):
+                if any(matches.affinity or matches.stock for way in ways for matches in way.matches):
                     continue
-                name = claim.meta.name
-                if not any(classes):
-                    device_class = request.alternatives()[0][1].device_class
-                    return Cause.MISSING_CLASS(claim=name, device_class=device_class)
-                known = list(filter(None, classes))
-                return self._absent(request.name, known) or Cause.NOTHING_PUBLISHED(
-                    claim=name, request=request.name
-                )
+                name, classes = claim.meta.name, [way.device_class for way in ways if way.device_class]
+                if not classes:
+                    return Cause.MISSING_CLASS(claim=name, device_class=ways[0].spec.device_class)
+                absent = self._absent(request.name, classes)
+                return absent or Cause.NOTHING_PUBLISHED(claim=name, request=request.name)
         return None
 
     def _absent(self, request: str, classes: Sequence[DeviceClass]) -> Finding | None:
@@ -246,10 +236,8 @@ class ClaimReader:
         for name in sorted(state.extended.keys() & pod.requests.keys()):
             device_class = state.classes[state.extended[name]]
             matches = state.device_index.matches(device_class, _ANY)
-            plugins = (
-                n for n in state.nodes.values() if n.allocatable.get(name) and not static_reason(pod, n)
-            )
-            if matches.affinity and not matches.stock and not any(plugins):
+            plugins = (node for node in state.nodes.values() if node.allocatable.get(name))
+            if matches.affinity and not matches.stock and all(static_reason(pod, node) for node in plugins):
                 return Cause.EXTENDED_RESOURCE(resource=name, device_class=device_class.meta.name)
         return None
 
@@ -309,11 +297,8 @@ class ClaimReader:
             wanted += alternatives
         if sum(weight(config) for claim in ours for config in claim.configs) > self._state.extractions.room:
             return Unplaced(Reason.UNSUPPORTED, Cause.LARGE_CONFIGS())
-        pod_claims.ours, pod_claims.others, pod_claims.alternatives = (
-            tuple(ours),
-            tuple(others),
-            tuple(wanted),
-        )
+        pod_claims.ours, pod_claims.others = tuple(ours), tuple(others)
+        pod_claims.alternatives = tuple(wanted)
         return None
 
     def _wishes(self, index: int, claim: Claim) -> Alternatives:
@@ -331,6 +316,15 @@ class ClaimReader:
         """The matching pools by extractor set: one of them, and all of them."""
         for pools in (pools for matches in alternative.matches for pools in matches.sets.values()):
             yield self._state.pools[next(iter(pools))], pools
+
+    def keyed(
+        self, pod_claims: PodClaims, way: Alternative
+    ) -> Iterator[tuple[Matches, Pool, Extraction | Withheld]]:
+        """The keys of a request for each extractor set, with one pool of the set."""
+        for matches in way.matches:
+            for pools in matches.sets.values():
+                pool = self._state.pools[next(iter(pools))]
+                yield matches, pool, self.keys_of(pod_claims, pool, way.claim, way.name)
 
     def outcome(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Awaited:
         """Extract the keys of a request for a pool. :class:`Awaited`: an evaluation is queued."""
@@ -372,17 +366,11 @@ class ClaimReader:
 
     def claim_keys(self, pod_claims: PodClaims) -> Iterator[RequestKeys]:
         """The affinity keys of each request, once for each extractor set."""
-        for alternative in pod_claims.holding():
-            for pool, _ in self.extractor_sets(alternative):
-                keys = self.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-                yield RequestKeys(
-                    pod_claims.ours[alternative.claim].meta.name,
-                    alternative.name,
-                    pool.driver,
-                    pool.extractors,
-                    self._configs(pod_claims, alternative.claim, alternative.name),
-                    keys.error if isinstance(keys, Withheld) else keys,
-                )
+        for way in pod_claims.holding():
+            claim, configs = pod_claims.ours[way.claim], self._configs(pod_claims, way.claim, way.name)
+            for _, pool, keys in self.keyed(pod_claims, way):
+                found = keys.error if isinstance(keys, Withheld) else keys
+                yield RequestKeys(claim.meta.name, way.name, pool.driver, pool.extractors, configs, found)
 
     def keys_of(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Withheld:
         """As :meth:`outcome`. Keys that are not extracted yet count as missing."""

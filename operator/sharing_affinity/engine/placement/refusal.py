@@ -62,19 +62,14 @@ def awaited(attempt: Attempt) -> Hints:
         found |= {hints.neighbours(namespace) for namespace in around}
     named = attempt.full if len(attempt.full) <= MANY_NODES else (hints.ANYWHERE,)
     found |= {hints.room_on(node) for node in named}
-    for alternative in pod_claims.holding():
-        for matches in alternative.matches:
-            for (driver, _), pools in matches.sets.items():
-                pool = state.pools[next(iter(pools))]
-                keys = attempt.reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-                if isinstance(keys, Extracted) and matches.where.could_serve(
-                    alternative.spec.capacity, pools
-                ):
-                    found.add(hints.shrunk(driver, keys.keys))
-                    joins = keys.keys and pod_claims.ours[alternative.claim].only_joins
-                    if joins:
-                        found.add(hints.locked(driver, keys.keys))
-                    # A closed device that opens again gives this hint too.
-                    if not joins or attempt.is_closed is not None:
-                        found.add(hints.unlocked(driver))
+    for way in pod_claims.holding():
+        for matches, pool, keys in attempt.reader.keyed(pod_claims, way):
+            pools = matches.sets[pool.driver, pool.extractors]
+            if isinstance(keys, Extracted) and matches.where.could_serve(way.spec.capacity, pools):
+                found.add(hints.shrunk(pool.driver, keys.keys))
+                if joins := keys.keys and pod_claims.ours[way.claim].only_joins:
+                    found.add(hints.locked(pool.driver, keys.keys))
+                # A closed device that opens again gives this hint too.
+                if not joins or attempt.is_closed is not None:
+                    found.add(hints.unlocked(pool.driver))
     return frozenset(found)

@@ -14,7 +14,7 @@ from math import comb
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Solution
-from sharing_affinity.api import KeyMap, Node, Pod
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.placement.attempt import Attempt
@@ -57,15 +57,10 @@ class Planner:
         self._attempt, self._state, self._pod = attempt.again(self._is_taken), attempt.state, attempt.pod
         self._rests, self._offset, self._compared = rests, offset, nodes
         self._searches = 0
-        self.locks = frozenset(self._locks())
+        claims = attempt.pod_claims
+        keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
+        self.locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
         """The drivers and keys that the pod's requests have."""
-
-    def _locks(self) -> Iterator[tuple[str, KeyMap]]:
-        reader, pod_claims = self._attempt.reader, self._attempt.pod_claims
-        for way in pod_claims.holding():
-            for pool, _ in reader.extractor_sets(way):
-                if isinstance(keys := reader.keys_of(pod_claims, pool, way.claim, way.name), Extracted):
-                    yield pool.driver, keys.keys
 
     def _rival(self, device: DeviceId) -> Plan | None:
         plan = self._state.plans.by_device.get(device)
@@ -92,10 +87,8 @@ class Planner:
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
             if len(devices) > 1 and (smaller := carried_out(self._attempt, node, devices - {device}, uids)):
                 devices, solution = devices - {device}, smaller
-        left = [
-            pod for holder in holders_of(self._state, devices) for pod in holder.pods if pod.meta.uid in uids
-        ]
-        hit = ranked({pod.key: pod for pod in left}.values()).pods
+        pods = {pod.meta.uid: pod for holder in holders_of(self._state, devices) for pod in holder.pods}
+        hit = ranked(pods[uid] for uid in uids if uid in pods).pods
         if solution is None or any(self._rests(device, bool(hit)) for device in devices):
             return None
         return Option((), node.name, tuple(sorted(devices)), solution, hit)

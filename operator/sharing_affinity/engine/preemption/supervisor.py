@@ -141,16 +141,9 @@ class Supervisor:
         return None
 
     def _fits(self, plan: Plan, attempt: Attempt) -> bool:
-        node, devices, victims = (
-            self._state.nodes.get(plan.content.node),
-            {*plan.content.devices},
-            plan.content.victims,
-        )
-        if (
-            node is None
-            or attempt.pod.group
-            or not (solution := carried_out(attempt, node, devices, victims))
-        ):
+        content = plan.content
+        node, devices, victims = self._state.nodes.get(content.node), set(content.devices), content.victims
+        if not node or attempt.pod.group or not (solution := carried_out(attempt, node, devices, victims)):
             return False
         # A plan that this leader did not make has to need each device that its waiter does not get.
         doubtful = devices - devices_of(solution) if plan.like is None else ()
@@ -219,25 +212,14 @@ class Supervisor:
         return due
 
     def describe(self, plan: Plan) -> Preempting:
-        holders = holders_of(self._state, plan.content.devices)
-        own = {entry.claim for entry in plan.waiter.claims}
-        others = [
-            h
-            for h in holders
-            if h.claim.meta.namespace != plan.waiter.meta.namespace or h.claim.meta.name not in own
-        ]
+        (since, node, devices, uids, _), waiter = plan.content, plan.waiter
+        holders = holders_of(self._state, devices)
+        others = {holder.claim.key for holder in holders} - {
+            (waiter.key[0], entry.claim) for entry in waiter.claims
+        }
         pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
-        victims = tuple(pods[uid] for uid in plan.content.victims if uid in pods)
-        content = plan.content
-        return Preempting(
-            plan.waiter.key,
-            content.node,
-            content.devices,
-            content.since,
-            len(others),
-            bool(content.victims),
-            victims,
-        )
+        victims = tuple(pods[uid] for uid in uids if uid in pods)
+        return Preempting(waiter.key, node, devices, since, len(others), bool(uids), victims)
 
     def outlook(self, plan: Plan) -> Finding:
         """What the waiter is told."""

@@ -98,9 +98,8 @@ def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
 
 def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
     """Yield what the unallocated claims of a pod ask for."""
-    for claim in state.claims_of(state.pods[key]) if key in state.pods else ():
-        if state.allocation_of(claim) is None:
-            yield from (spec for request in claim.requests for _, spec in request.alternatives())
+    for claim in state.open_claims(state.pods[key]) if key in state.pods else ():
+        yield from (spec for request in claim.requests for _, spec in request.alternatives())
 
 
 def _decisive(answer: Unplaced | NotServed) -> Finding | None:

@@ -22,8 +22,10 @@ from sharing_affinity.nodes.population import Population
 
 
 class ExistingNodes:
+    """``population`` is the fork of the plan, which gets the planned nodes and pods."""
+
     def __init__(self, state: ClusterState, placer: Placer, population: Population, now: float) -> None:
-        self._state, self._placer, self._population = state, placer, population
+        self.state, self._placer, self.population = state, placer, population
         self._soon = now + max(state.options.cool_down, state.options.fence_settle)
         self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
         self._unfit: dict[Hashable, set[str]] = {}
@@ -31,40 +33,36 @@ class ExistingNodes:
 
     def nodes_for(self, pods: Iterable[Pod]) -> list[str] | None:
         """The nodes with a device that may have room for equal pods, the best last. Raises `NotReady`."""
-        pod = first_waiting(self._state, pods)
+        pod = first_waiting(self.state, pods)
         return self._placer.attempt(pod.key, self._soon, self._choose) if pod is not None else None
 
     def _choose(self, attempt: Attempt) -> list[str]:
         unfit = self._unfit.get(_filtered_by(attempt.pod), ())
-        choice = choose(self._state, attempt.reader, attempt.pod_claims)
+        choice = choose(self.state, attempt.reader, attempt.pod_claims)
         return [name for name, _ in choice.tiers(pack=True) if name not in unfit][::-1]
 
     def place(self, pod: Pod, name: str) -> bool:
         """Plan a pod on a node if it fits there. Raises `NotReady`."""
-        node = self._state.nodes.get(name)
-        return node is not None and bool(
-            self._placer.attempt(pod.key, self._soon, partial(self._place, node))
-        )
+        work = partial(self._place, self.state.nodes[name]) if name in self.state.nodes else None
+        return bool(work and self._placer.attempt(pod.key, self._soon, work))
 
     def _place(self, node: Node, attempt: Attempt) -> bool:
         pod, pod_claims = attempt.pod, attempt.pod_claims
-        concerned = self._population.concerns(pod)
-        with WhatIf(self._state) as world:
+        concerned = self.population.concerns(pod)
+        with WhatIf(self.state) as world:
             for earlier, holds in self.planned.get(node.name, ()):
-                if still_waits(self._state, earlier):
+                if still_waits(self.state, earlier):
                     world.count(earlier, node.name)
                     world.hold(f"planned/{earlier.meta.uid}", holds)
-            attempt = attempt.again(population=self._population) if concerned else attempt
+            attempt = attempt.again(population=self.population) if concerned else attempt
             if not attempt.fits(node):
                 if not (concerned or attempt.retry or pod_claims.allocated):
                     self._unfit.setdefault(_filtered_by(pod), set()).add(node.name)
                 return False
             if (solution := attempt.search(node)) is None:
                 return False
-        results = zip(pod_claims.ours, solution.results, strict=True)
-        holds = [hold for claim, chosen in results for hold in tentative_holds(claim, chosen)]
-        self.planned.setdefault(node.name, []).append((pod, holds))
-        self._population.usage.assign(pod, node.name)
+        self.planned.setdefault(node.name, []).append((pod, list(tentative_holds(pod_claims.ours, solution))))
+        self.population.usage.assign(pod, node.name)
         return True
 
 

@@ -9,7 +9,6 @@ from typing import NamedTuple
 from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.scaling import remote
 from sharing_affinity.engine.scaling.constraints import (
@@ -25,6 +24,7 @@ from sharing_affinity.engine.scaling.waiting import first_waiting
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.domains import ZONE
+from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 
 Lock = tuple[str, KeyMap]
@@ -32,7 +32,7 @@ Lock = tuple[str, KeyMap]
 
 
 class Offer(NamedTuple):
-    """A sample on which a pod fits. The real node has to meet ``required``. On an empty copy the pod gets
+    """A sample on which a pod fits. The real node has to meet ``required``. On an empty node the pod gets
     ``holds``."""
 
     required: Required
@@ -55,11 +55,6 @@ class Offers:
     unmatched: bool = False
     """No sample has a matching device for each request."""
 
-    def fit_of(self, pod: Pod, population: Population) -> NodeFit:
-        """The filters of one of the equal pods, as the population is now."""
-        state = self.fit.state
-        return NodeFit(state, pod, state.claims_of(pod), population) if population.concerns(pod) else self.fit
-
     def locks(self) -> dict[Lock, None]:
         holds = (held for offer in self.by_sample.values() for held in offer.holds)
         return {(device[0], hold.keys or ()): None for device, hold in holds}
@@ -75,14 +70,12 @@ def find_offers(
     """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
     if (pod := first_waiting(state, pods)) is None:
         return None
-    group, claims = samples.group, state.claims_of(pod)
-    fit = NodeFit(state, pod, claims, population)
-    open_claims = [claim for claim in claims if state.allocation_of(claim) is None]
-    allocations = filter(None, map(state.allocation_of, claims))
-    pinned = any(held.node for held in allocations) or any(state.tied_to(c, pod.key) for c in open_claims)
-    if pinned or not open_claims or (fit.volumes is not None and fit.volumes.problem):
+    group, open_claims = samples.group, state.open_claims(pod)
+    fit = NodeFit(pod, population, allocations := state.allocations(state.claims_of(pod)))
+    tied = any(state.tied_to(claim, pod.key) for claim in open_claims)
+    if tied or any(held.node for held in allocations.values()) or not open_claims:
         return None
-    if not ClaimReader(state).would_serve(pod, open_claims):
+    if (fit.volumes and fit.volumes.problem) or not ClaimReader(state).would_serve(pod, open_claims):
         return None
     constraints = constraints_of(pod, fit.volumes.affinities() if fit.volumes else (), group.node_selector)
     if not constraints:

@@ -1,13 +1,12 @@
 """Plans the nodes that waiting pods need. Each pod takes the first of these places that it fits on:
 
 1. an existing node (:mod:`existing_nodes`);
-2. a copy of a sample that other pods have opened (:mod:`copies`);
-3. a new copy, in the first node group that names its DeviceClass and is below its maximum;
+2. a node that is planned for other pods (:mod:`planned_nodes`);
+3. a new node like a sample, in the first node group that names its DeviceClass and is below its maximum;
 4. one node of a kind that the group has not had yet, together with all pods that need it (:mod:`unseen`).
 
-A pod that does not fit on an empty copy asks for nothing. Pods without a node group are planned on copies of
-any node, for `capacity` and the metrics. A plan is a generator of short steps, and the state may change
-between them.
+A pod that does not fit on an empty node asks for nothing. Pods without a node group are planned on nodes like
+any that exists, for `capacity` and the metrics. The state may change between the short steps of a plan.
 """
 
 from __future__ import annotations
@@ -27,10 +26,10 @@ from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.evaluations import Evaluations, Steps, until_ready
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.scaling.constraints import as_selector
-from sharing_affinity.engine.scaling.copies import Copies, Copy
 from sharing_affinity.engine.scaling.existing_nodes import ExistingNodes
 from sharing_affinity.engine.scaling.group_nodes import has_holder, members
 from sharing_affinity.engine.scaling.offers import Offers, find_offers
+from sharing_affinity.engine.scaling.planned_nodes import PlannedNode, PlannedNodes
 from sharing_affinity.engine.scaling.remote import is_remote
 from sharing_affinity.engine.scaling.sample_devices import SampleDevices
 from sharing_affinity.engine.scaling.samples import Samples
@@ -40,7 +39,6 @@ from sharing_affinity.engine.scaling.waiting import Batch, batches, first_waitin
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import TooManySignatures
 from sharing_affinity.nodes.domains import ZONE
-from sharing_affinity.nodes.population import Population
 
 T = TypeVar("T")
 _IDLE_REFRESH: Final = 10.0
@@ -58,7 +56,7 @@ _ANY_NODE: Final = NodeGroup(
 )
 
 
-class Planner:
+class NodePlanner:
     """Keeps the samples from one plan to the next."""
 
     def __init__(self, state: ClusterState, placer: Placer, evaluations: Evaluations) -> None:
@@ -84,8 +82,7 @@ class Planner:
         if waiting:
             whole = any(state.population.concerns(batch.pods[0]) for batch in waiting)
             population = yield from state.population.fork(whole=whole)
-            existing = ExistingNodes(state, self._placer, population, now)
-            plan = _Plan(state, population, existing, self._evaluations, result)
+            plan = _Packing(ExistingNodes(state, self._placer, population, now), self._evaluations, result)
             for key, group in groups.items():
                 needs = result.groups[group.name]
                 room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
@@ -96,38 +93,30 @@ class Planner:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class _Part:
+class _Group:
     """A group in a plan. ``room`` is the number of nodes that it may add."""
 
     samples: Samples
     needs: GroupNeeds
     room: int
-    copies: Copies
+    nodes: PlannedNodes
     unseen: Unseen
 
 
-class _Plan:
-    """``population`` is a fork, which gets the planned nodes and pods."""
-
-    def __init__(
-        self,
-        state: ClusterState,
-        population: Population,
-        existing: ExistingNodes,
-        evaluations: Evaluations,
-        result: ScaleUp,
-    ) -> None:
-        self._state, self._population, self._existing_nodes = state, population, existing
-        self._evaluations, self._result, self._sample_devices = evaluations, result, SampleDevices(state)
+class _Packing:
+    def __init__(self, existing_nodes: ExistingNodes, evaluations: Evaluations, result: ScaleUp) -> None:
+        self._existing_nodes, self._evaluations, self._result = existing_nodes, evaluations, result
+        self._state = state = existing_nodes.state
+        self._population, self._sample_devices = existing_nodes.population, SampleDevices(state)
         self._zones = {value for label, value in state.labelled if label == ZONE}
-        self._parts: dict[str, _Part] = {}
-        self._sharing: dict[tuple[str, str], tuple[_Part, Copy] | None] = {}
+        self._groups: dict[str, _Group] = {}
+        self._sharing: dict[tuple[str, str], tuple[_Group, PlannedNode] | None] = {}
         """Where the open claims are that pods name, and so may share. None: on an existing node."""
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
         name = samples.group.name
-        copies = Copies(name, self._sample_devices, self._population)
-        self._parts[name] = _Part(samples, needs, room, copies, Unseen(self._population, self._zones))
+        nodes = PlannedNodes(name, self._sample_devices, self._population)
+        self._groups[name] = _Group(samples, needs, room, nodes, Unseen(self._population, self._zones))
 
     def make(self, waiting: Sequence[Batch]) -> Steps[None]:
         for batch in waiting:
@@ -137,8 +126,8 @@ class _Plan:
             if first := first_waiting(self._state, pods):
                 yield from self._add_nodes(first, pods)
             yield
-        for part in self._parts.values():
-            yield from self._sum_up(part)
+        for group in self._groups.values():
+            yield from self._sum_up(group)
         self._result.expected = set(self._existing_nodes.planned)
 
     def _evaluate(self) -> None:
@@ -170,15 +159,14 @@ class _Plan:
             yield
 
     def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
-        found: dict[_Part, Offers] = {}
-        for part in (yield from self._parts_for(first)):
-            look = partial(
-                find_offers, self._state, self._population, self._sample_devices, part.samples, pods
-            )
+        found: dict[_Group, Offers] = {}
+        setting = self._state, self._population, self._sample_devices
+        for group in (yield from self._groups_for(first)):
+            look = partial(find_offers, *setting, group.samples, pods)
             if offers := (yield from self._when_ready(first, look)):
-                found[part] = offers
-                part.needs.unmatched += len(pods) * offers.unmatched
-        candidates = ((part, copy) for part in found for copy in part.copies.candidates(found[part]))
+                found[group] = offers
+                group.needs.unmatched += len(pods) * offers.unmatched
+        candidates = ((group, planned) for group in found for planned in group.nodes.candidates(found[group]))
         place = next(candidates, None)
         for pod in pods if found else ():
             if not still_waits(self._state, pod):
@@ -187,52 +175,48 @@ class _Plan:
                 yield from self._when_ready(pod, partial(self._follow, pod, found))
                 yield
                 continue
-            while place is not None and not place[0].copies.add(pod, found[place[0]], place[1]):
+            while place is not None and not place[0].nodes.add(pod, found[place[0]], place[1]):
                 place = next(candidates, None)
                 yield
             if place := place or _open(pod, found):
                 self._sharing |= dict.fromkeys(named, place)
             yield
 
-    def _parts_for(self, pod: Pod) -> Steps[list[_Part]]:
+    def _groups_for(self, pod: Pod) -> Steps[list[_Group]]:
         requests = (request for claim in self._state.claims_of(pod) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
-        if parts := [part for part in self._parts.values() if part.samples.group.device_classes & classes]:
-            return parts
-        if _ANY_NODE.name not in self._parts:
+        if groups := [one for one in self._groups.values() if one.samples.group.device_classes & classes]:
+            return groups
+        if _ANY_NODE.name not in self._groups:
             self.include(Samples(self._state, _ANY_NODE), GroupNeeds(), _ANY_NODE.max_nodes)
-            yield from self._parts[_ANY_NODE.name].samples.refresh()
-        return [self._parts[_ANY_NODE.name]]
+            yield from self._groups[_ANY_NODE.name].samples.refresh()
+        return [self._groups[_ANY_NODE.name]]
 
     def _named_claims(self, pod: Pod) -> list[tuple[str, str]]:
-        state, keys = self._state, [(pod.meta.namespace, e.claim) for e in pod.claims if not e.generated]
-        return [key for key in keys if key in state.claims and state.allocation_of(state.claims[key]) is None]
+        names = {entry.claim for entry in pod.claims if not entry.generated}
+        return [c.key for c in self._state.open_claims(pod) if c.meta.name in names] if names else []
 
-    def _follow(self, pod: Pod, found: Mapping[_Part, Offers]) -> None:
+    def _follow(self, pod: Pod, found: Mapping[_Group, Offers]) -> None:
         """Plan a pod where the claims are that it shares with planned pods. Raises `NotReady`."""
         state, named = self._state, self._named_claims(pod)
         places = {self._sharing[key] for key in named if key in self._sharing}
         if len(places) != 1 or (place := places.pop()) is None:
             return
-        part, copy = place
-        if part in found and copy.sample in found[part].by_sample:
-            claims = (
-                c
-                for c in state.claims_of(pod)
-                if state.allocation_of(c) is None and c.key not in self._sharing
-            )
-            own = self._sample_devices.read(pod, [claim for claim in claims if not is_remote(state, claim)])
-            search = own and self._sample_devices.search(own, copy.sample.equipment)
-            if search and part.copies.add(pod, found[part], copy, search):
+        group, planned = place
+        if group in found and planned.sample in found[group].by_sample:
+            rest = [c for c in state.open_claims(pod) if c.key not in self._sharing]
+            own = self._sample_devices.read(pod, [claim for claim in rest if not is_remote(state, claim)])
+            search = own and self._sample_devices.search(own, planned.sample.equipment)
+            if search and group.nodes.add(pod, found[group], planned, search):
                 self._sharing |= dict.fromkeys(named, place)
 
-    def _sum_up(self, part: _Part) -> Steps[None]:
-        needs, sized = part.needs, part.samples.group.sizes_nodes
-        for copy in part.copies.all:
-            wish = Wish(as_selector((copy.required,)), dict(copy.requests) if sized else {})
-            self._serve(needs, wish, copy.sample.room(), copy.pods, copy.driver)
+    def _sum_up(self, group: _Group) -> Steps[None]:
+        needs, sized = group.needs, group.samples.group.sizes_nodes
+        for planned in group.nodes.all:
+            wish = Wish(as_selector((planned.required,)), dict(planned.requests) if sized else {})
+            self._serve(needs, wish, planned.sample.room(), planned.pods, planned.driver)
             yield
-        for kind in part.unseen.kinds.values():
+        for kind in group.unseen.kinds.values():
             wish = Wish(as_selector(kind.constraints), kind.requests if sized else {})
             if self._serve(needs, wish, wish.requests, kind.pods, "") and not kind.larger:
                 needs.unseen.add(wish.nodes)
@@ -248,11 +232,11 @@ class _Plan:
         return bool(left)
 
 
-def _open(pod: Pod, found: Mapping[_Part, Offers]) -> tuple[_Part, Copy] | None:
-    """Put a pod on a new copy, or else let it wait for an unseen kind of node."""
-    for part in sorted(found, key=lambda part: len(part.copies.all) >= part.room):
-        if (copy := part.copies.open(pod, found[part])) is not None:
-            return part, copy
-        if part.samples.group is not _ANY_NODE and part.unseen.add(pod, found[part]):
+def _open(pod: Pod, found: Mapping[_Group, Offers]) -> tuple[_Group, PlannedNode] | None:
+    """Put a pod on a new node, or else let it wait for an unseen kind of node."""
+    for group in sorted(found, key=lambda group: len(group.nodes.all) >= group.room):
+        if (planned := group.nodes.open(pod, found[group])) is not None:
+            return group, planned
+        if group.samples.group is not _ANY_NODE and group.unseen.add(pod, found[group]):
             break
     return None

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from sharing_affinity.allocator import Abort, NodeError, Problem, Search, Solution
+from sharing_affinity.allocator import Abort, NodeError, Problem, Search
 from sharing_affinity.api import Claim, Node, Pod, names
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
@@ -20,7 +21,7 @@ from sharing_affinity.extraction import ClaimError, SliceError
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 
 _MAX_STEPS: Final = 10_000
-"""Maximum number of devices to try on one copy."""
+"""Maximum number of devices to try on one planned node."""
 _NOW: Final = 0.0
 
 
@@ -36,18 +37,15 @@ class DeviceSearch(NamedTuple):
         return all(any(leaf.candidates for leaf in request) for request in requests)
 
     def run(self, ledger: Ledger) -> list[tuple[DeviceId, Hold]] | None:
-        """Find devices beside the holders of a copy. Those of affinity pools come first."""
+        """Find devices beside the holders of a planned node. Those of affinity pools come first."""
         holds: list[tuple[DeviceId, Hold]] = []
-        for problem in self.problems:
-            try:
-                solution: Solution | None = Search(problem, ledger).run()
-            except (NodeError, Abort):
-                solution = None
-            if solution is None:
-                return None
-            for claim, results in zip(problem.claims, solution.results, strict=True):
-                holds += tentative_holds(claim, results)
-        return holds
+        with suppress(NodeError, Abort):
+            for problem in self.problems:
+                if (solution := Search(problem, ledger).run()) is None:
+                    return None
+                holds += tentative_holds(problem.claims, solution)
+            return holds
+        return None
 
 
 class _Loaded(NamedTuple):
@@ -57,7 +55,7 @@ class _Loaded(NamedTuple):
 
 
 class SampleDevices:
-    """All copies of an equipment use the same device names, each with a ledger of its own."""
+    """All planned nodes with one equipment use the same device names, each with a ledger of its own."""
 
     def __init__(self, real: ClusterState) -> None:
         options = replace(real.options, fence_settle=0.0)
@@ -91,12 +89,12 @@ class SampleDevices:
         )
 
     def ledger(self, equipment: Equipment) -> Ledger:
-        """The holders on a new copy."""
+        """The holders on a new node."""
         ledger = Ledger()
         ledger.place("overhead", self._loaded[equipment].held)
         return ledger
 
-    def shared_devices(self, equipment: Equipment) -> tuple[DeviceId, ...]:
+    def shared(self, equipment: Equipment) -> tuple[DeviceId, ...]:
         return self._loaded[equipment].shared
 
     def work(self) -> None:
@@ -118,12 +116,12 @@ class SampleDevices:
         return pod_claims
 
     def search(self, pod_claims: PodClaims, equipment: Equipment) -> DeviceSearch | None:
-        """Prepare the search on copies. None: it cannot succeed. Raises `NotReady`."""
+        """Prepare the search on planned nodes. None: it cannot succeed. Raises `NotReady`."""
         state, node = self._state, self._loaded[equipment].node
         try:
-            problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW, _MAX_STEPS)]
+            problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW)]
             if others := (*pod_claims.others, *for_resources(self._real, pod_claims.pod, node)):
-                problems.append(ordinary_problem(state, others, node, _MAX_STEPS))
+                problems.append(ordinary_problem(state, others, node))
         except NodeError:
             return None
-        return DeviceSearch(tuple(problems))
+        return DeviceSearch(tuple(problem._replace(max_steps=_MAX_STEPS) for problem in problems))

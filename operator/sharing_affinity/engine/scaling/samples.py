@@ -60,13 +60,10 @@ class Sample:
     origin: str
     csi_node: CSINode | None
 
-    def copy(self, name: str) -> tuple[Node, list[Pod]]:
+    def new_node(self, name: str) -> tuple[Node, list[Pod]]:
         """A new node like this one, and its pods."""
-        pods = [
-            replace(p, meta=replace(p.meta, name=f"{p.meta.name} on {name}"), node_name=name)
-            for p in self.overhead
-        ]
-        return renamed(self.node, name), pods
+        names = ((pod, replace(pod.meta, name=f"{pod.meta.name} on {name}")) for pod in self.overhead)
+        return renamed(self.node, name), [replace(pod, meta=meta, node_name=name) for pod, meta in names]
 
     def load(self) -> Load:
         load = Load()
@@ -172,21 +169,13 @@ class Samples:
         allocatable = dict(node.allocatable)
         if self.group.name and "pods" in allocatable:
             allocatable["pods"] -= 1  # the keep pod
-        new = replace(
-            renamed(node, f"{_NEW} {node.meta.uid}"),
-            taints=taints,
-            unschedulable=False,
-            allocatable=allocatable,
-        )
-        return Sample(
-            new, overhead, equipment, node.meta.uid, state.storage.inventory.csi_nodes.get(node.name)
-        )
+        uid, csi_node = node.meta.uid, state.storage.inventory.csi_nodes.get(node.name)
+        new = replace(node, taints=taints, unschedulable=False, allocatable=allocatable)
+        return Sample(renamed(new, f"{_NEW} {uid}"), overhead, equipment, uid, csi_node)
 
     def _held_by(self, pods: Iterable[Pod]) -> Iterable[tuple[DeviceId, Hold]]:
-        state = self._state
-        for uid in dict.fromkeys(claim.meta.uid for pod in pods for claim in state.claims_of(pod)):
-            for device in dict.fromkeys(state.ledger.devices_of(uid)):
-                yield from ((device, h) for h in state.ledger.occupancy(device).holds if h.uid == uid)
+        uids = dict.fromkeys(claim.meta.uid for pod in pods for claim in self._state.claims_of(pod))
+        return (held for uid in uids for held in self._state.ledger.holds_of(uid))
 
 
 def _is_shutting_down(node: Node, sample: Sample, before: Sample) -> bool:

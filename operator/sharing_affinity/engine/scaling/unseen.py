@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine.placement.fit import NodeFit
 from sharing_affinity.engine.scaling.constraints import Constraints, one_of
 from sharing_affinity.engine.scaling.offers import Offers
 from sharing_affinity.engine.scaling.samples import blank
 from sharing_affinity.nodes import Neighbours
 from sharing_affinity.nodes.domains import ZONE
+from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.topology import looks_beyond_host
 
@@ -35,8 +35,8 @@ class Unseen:
         self.kinds: dict[tuple[Constraints, frozenset[str]], UnseenKind] = {}
 
     def add(self, pod: Pod, offers: Offers) -> bool:
-        """Add a pod that fits on no copy, if another kind of node may help it."""
-        fit, node = offers.fit_of(pod, self._population), blank(offers.group.node_selector)
+        """Add a pod that fits on no planned node, if another kind of node may help it."""
+        fit, node = offers.fit.of(pod), blank(offers.group.node_selector)
         if constraints := () if fit.volumes and fit.volumes.is_taken else self._constraints(fit, offers):
             own = dict(fit.amounts(node))
             new = UnseenKind(constraints, bool(offers.short_of), own)

@@ -22,7 +22,6 @@ class Assumption:
 
     key: ClaimKey
     pod: PodKey
-    node: str
     allocation: Allocation
     record: Record
     confirmed: bool = False

@@ -10,11 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice
 
-from sharing_affinity.api import (
-    Allocation,
-    Claim,
-    parse_allocation,
-)
+from sharing_affinity.api import Allocation, Claim, parse_allocation
 from sharing_affinity.api.marks import GUARD
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import hints
@@ -197,18 +193,15 @@ class ClaimTracker:
         """Assume the claims of a placement. Returns the hints for the locks that they set."""
         given: set[hints.Hint] = set()
         for write in placement.writes:
-            key, allocation = (write.namespace, write.name), parse_allocation(write.allocation, write.name)
-            self.assume(write.uid, Assumption(key, placement.pod, placement.node, allocation, write.record))
-            given |= self._locked_by(write.uid)
+            claim = self._claims.get((write.namespace, write.name))
+            if claim is not None and claim.meta.uid == write.uid and claim.allocation is None:
+                allocation = parse_allocation(write.allocation, write.name)
+                assumption = Assumption(claim.key, placement.pod, allocation, write.record)
+                self._assumptions.assumed[write.uid] = assumption
+                self._hold(claim)
+                self._pods.repin(claim.key)
+                given |= self._locked_by(write.uid)
         return frozenset(given)
-
-    def assume(self, uid: str, assumption: Assumption) -> None:
-        claim = self._claims.get(assumption.key)
-        if claim is None or claim.meta.uid != uid or claim.allocation is not None:
-            return
-        self._assumptions.assumed[uid] = assumption
-        self._pools.touch(self._holders.hold(claim, assumption.allocation, assumption.record))
-        self._pods.repin(claim.key)
 
     def confirm(self, uid: str, resource_version: str, attempt: str = "") -> Changes:
         assumption = self._assumptions.assumed.get(uid)

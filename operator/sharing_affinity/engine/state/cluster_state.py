@@ -9,13 +9,14 @@ Each event returns what it changed, with the hints for refused pods (:mod:`hints
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any
 
 from kubernetes_cel.memory import Memory
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import (
+    Allocation,
     BadObject,
     Claim,
     DeviceClass,
@@ -97,7 +98,7 @@ class ClusterState:
         self.groups = self._pods.groups
         self.asleep = self._pods.asleep
         self.marked = self._pods.marked
-        self.bare = self._pods.bare
+        self.bare, self.extended = self._pods.bare, self._pods.extended
         self.lasting_hints = self._pods.lasting_hints
         self.live_pods = self._pods.live_pods
         self.waiting_pods = self._pods.waiting_pods
@@ -117,7 +118,6 @@ class ClusterState:
         )
         self.notices = self._claims.notices
         self.guarded = self._claims.guarded
-        self.assume = self._claims.assume
         self.assume_placed = self._claims.assume_placed
         self.confirm = self._claims.confirm
         self.doubt = self._claims.doubt
@@ -129,10 +129,10 @@ class ClusterState:
         self.plans = Plans(options, self.ledger, self.is_served, self.freed, self.notices)
 
         self.storage = StorageTracker(self.nodes, self.usage)
-        self.volumes, self.volume_claims = self.storage.volumes, self.storage.claims
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
-        self.surroundings.census.version = options.kubernetes_version
-        self.population = Population(self.nodes, self.usage, self.surroundings.census, self.storage.inventory)
+        census = self.surroundings.census
+        census.version = options.kubernetes_version
+        self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
         """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
 
@@ -160,10 +160,6 @@ class ClusterState:
         }
 
     @property
-    def extended(self) -> Mapping[str, str]:
-        return self._pods.extended
-
-    @property
     def scheduler_seen(self) -> float:
         return self._pods.scheduler_seen
 
@@ -171,6 +167,12 @@ class ClusterState:
         """The claims of a pod that exist, each once."""
         keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)
         return [self.claims[key] for key in keys if key in self.claims]
+
+    def open_claims(self, pod: Pod) -> list[Claim]:
+        return [claim for claim in self.claims_of(pod) if self.allocation_of(claim) is None]
+
+    def allocations(self, claims: Iterable[Claim]) -> dict[str, Allocation]:
+        return {claim.meta.name: held for claim in claims if (held := self.allocation_of(claim)) is not None}
 
     def note(self, changes: Changes) -> Changes:
         """Wake the pods that a change may help, and keep the change for :meth:`Engine.settle`."""

@@ -171,14 +171,14 @@ class PodTracker:
 
     def refresh_extended(self, classes: Mapping[str, DeviceClass]) -> None:
         """Each DeviceClass has an implicit resource name, and possibly one of its own (KEP-5004)."""
-        before = self.extended
-        self.extended = {f"deviceclass.resource.kubernetes.io/{name}": name for name in classes}
+        before = set(self.extended)
+        self.extended.clear()
+        self.extended |= {f"deviceclass.resource.kubernetes.io/{name}": name for name in classes}
         # Of several classes for one name, the newest counts, and then the first by name.
-        by_age = sorted(
-            (classes[name] for name in sorted(classes, reverse=True)), key=lambda c: c.meta.created
-        )
+        by_name = [classes[name] for name in sorted(classes, reverse=True)]
+        by_age = sorted(by_name, key=lambda device_class: device_class.meta.created)
         self.extended |= {c.extended_resource: c.meta.name for c in by_age if c.extended_resource}
-        if before.keys() != self.extended.keys():
+        if before != self.extended.keys():
             for pod in self.pods.values():
                 if not pod.node_name and self._waits(pod) != (pod.key in self.pending):
                     self._put_or_drop(pod)

@@ -8,7 +8,7 @@ import pytest
 from harness import objects as o
 from harness.worlds import World, nics
 
-from sharing_affinity.engine.placement import attempt
+from sharing_affinity.allocator import budget
 
 
 def cluster(nodes: int) -> World:
@@ -30,22 +30,16 @@ def test_a_nominated_node_that_the_pod_does_not_select_counts_once() -> None:
 
 
 def test_searches_that_are_given_up_leave_other_nodes_their_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attempt, "MAX_STEPS", 30)
-    monkeypatch.setattr(attempt, "MAX_ALL_STEPS", 50)
-    monkeypatch.setattr(attempt, "_OWN_STEPS", 10)
-    busy = [o.device(f"eth{i}", taints=[{"key": "broken", "effect": "NoSchedule"}]) for i in range(40)]
+    monkeypatch.setattr(budget, "MAX_STEPS", 300)
+    monkeypatch.setattr(budget, "MAX_ALL_STEPS", 500)
+    requests = [o.request(f"r{i}", slots=str(9 + i % 8)) for i in range(9)]  # no device holds two
     w = World(o.device_class())
-    for name in ("a", "b", "c", "d"):
-        w.show(
-            o.node(name), o.metadata_slice(pool=name), o.device_slice([*busy, o.device("last")], pool=name)
-        )
+    for name in "abcd":
+        w.show(*o.equipped(name, *(f"eth{i}" for i in range(8))))
 
-    assert sorted(map(int, re.findall(r"given up after (\d+) steps", w.refuse("pod", "A").message))) == [
-        10,
-        19,
-        30,
-    ]
-    w.show(*o.equipped("z"))
+    steps = re.findall(r"given up after (\d+) steps", w.refuse("pod", "A", requests=requests).message)
+    assert sorted(map(int, steps)) == [144, 350]
+    w.show(*o.equipped("z", *(f"eth{i}" for i in range(9))))
     assert w.decide("pod").node == "z"
 
 

@@ -3,6 +3,7 @@
 import pytest
 from harness import objects as o
 from harness.placements import HOST, Zones
+from harness.worlds import nics
 
 from sharing_affinity.engine import Placed, Reason, Unplaced
 
@@ -68,3 +69,12 @@ def test_the_second_choice_is_taken_if_kube_scheduler_keeps_refusing_the_first(a
     w.now += age
     refused = {"type": "PodScheduled", "status": "False", "message": "cannot allocate all claims"}
     assert isinstance(w.ask("web", claim=EITHER, status={"conditions": [refused]}), Placed) is placed
+
+
+def test_a_constraint_that_ordinary_devices_never_meet_is_named():
+    w = nics(o.device_slice([{"name": "gpu-0"}], "gpus", driver="gpu.example.com"))
+    w.show(o.device_class("gpu", selectors=[o.cel('device.driver == "gpu.example.com"')]))
+    constraints = [{"matchAttribute": "gpu.example.com/numa"}]
+    w.show(o.claim("gpu", requests=[o.request("gpu", "gpu")], constraints=constraints))
+    w.show(o.claim("nic", "A"), o.pod("pod", ["gpu", "nic"]))
+    assert "gpu.example.com/numa" in w.decide("pod").message

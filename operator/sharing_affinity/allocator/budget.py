@@ -1,0 +1,36 @@
+"""Limits the device searches of one decision.
+
+Each node has steps of its own, which no other search can use up. Longer searches draw on one reserve.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.allocator.model import Problem, Solution
+from sharing_affinity.allocator.search import Search
+from sharing_affinity.locks import Ledger
+
+MAX_STEPS: Final = 200_000
+"""Maximum number of devices to try on one node, and the size of the reserve."""
+MAX_ALL_STEPS: Final = 500_000
+"""The reserve, and the steps that are divided among the nodes."""
+
+
+class Budget:
+    def __init__(self, nodes: int) -> None:
+        self._own, self._reserve = (MAX_ALL_STEPS - MAX_STEPS) // max(nodes, 1), MAX_STEPS
+
+    def search(self, problem: Problem, ledger: Ledger) -> Solution | None:
+        """As `Search.run`, with at most the steps that the problem allows."""
+        steps = self._own + self._reserve
+        if steps < problem.max_steps:
+            # In a large cluster, the part of a node may be too small even for a look at each device.
+            looks = sum(len(leaf.candidates) for claim in problem.requests for ways in claim for leaf in ways)
+            problem = problem._replace(max_steps=max(steps, 2 * looks))
+        search = Search(problem, ledger)
+        try:
+            return search.run()
+        finally:
+            if search.steps > self._own:
+                self._reserve = max(steps - search.steps, 0)
