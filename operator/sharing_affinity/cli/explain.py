@@ -93,7 +93,13 @@ def run(args: argparse.Namespace) -> int:
     """0: placed or placeable; 1: not; 2: no such pod, or bad files; 3: no access to the cluster."""
     from sharing_affinity.cli import _access, simulate
     from sharing_affinity.cli._printing import formats
-    from sharing_affinity.cli._printing.explanations import event_reason, show, show_preemption, show_ranking
+    from sharing_affinity.cli._printing.explanations import (
+        event_reason,
+        outcome,
+        show,
+        show_preemption,
+        show_ranking,
+    )
     from sharing_affinity.inspection import controller_manager, foresight, offline
     from sharing_affinity.inspection.explanation import OUTAGE, explanation, finding_fields
     from sharing_affinity.manifests.documents import warn
@@ -132,10 +138,7 @@ def run(args: argparse.Namespace) -> int:
     elif name:
         show(content, wide=args.output == "wide")
     elif pods:
-        rows = [
-            (f"{p['namespace']}/{p['name']}", event_reason(p) or "-", p["message"] or p["node"] or "")
-            for p in pods
-        ]
+        rows = [(f"{p['namespace']}/{p['name']}", event_reason(p) or "-", outcome(p)) for p in pods]
         formats.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
         show_preemption(pods)
         for pod in pods:

@@ -118,7 +118,10 @@ def of_commands(cluster):
         if effect.kind == "pod"
     }
     keyless = {pod for pod in pods if not all(want.subnet for want in cluster.asks_of[pod].wants)}
-    require(warned <= keyless and not any(map(nodes.get, keyless)), "preflight agrees", warned, keyless)
+    zones = {"", *cluster.scene().zones.values()} if cluster.named("Node") else set()
+    with_nodes = {pod for pod in keyless if cluster.asks_of[pod].zone in zones}
+    agrees = with_nodes <= warned <= keyless and not any(map(nodes.get, keyless))
+    require(agrees, "preflight agrees with simulate", warned, keyless)
     if any(cluster.asks_of[name].controller and "is closed" in pod["message"] for name, pod in said.items()):
         return  # whether a replica may join a closed device depends on how soon the one before it is bound
     played = cluster.fork(autoscaling=False)

@@ -51,6 +51,7 @@ def test_pods_that_share_a_claim_have_to_fit_on_its_node(cli, spec, why):
     assert outcome(cli, file) == {"a": "node-a", "b": None, "c": None}
     assert why in cli.answer("simulate", "-f", file)["pods"][1]["message"]
     assert why in cli.answer("explain", "pod", "b", "-f", file, code=1)["finding"]["reason"]
+    assert why in " ".join(cli.run("explain", "pods", "-f", file)[1].split())
 
 
 def test_a_pod_that_has_joined_takes_room_from_later_pods(cli):

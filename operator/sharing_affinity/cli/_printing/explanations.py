@@ -30,7 +30,7 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
         message = f"0 of {len(nodes) + sum(entry['nodes'] for entry in rest)} nodes fit"
         message += f"; also, {finding['reason']}" if finding else ""
     elif content["reason"] == "AlreadyAllocated":
-        message = f"{content['message']}: {message}"
+        message = outcome(content)
     print(formats.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
     print()
     keyless = [request for request in content["requests"] if request["keys"] is None]
@@ -81,6 +81,13 @@ def show_ranking(content: Mapping[str, Any]) -> None:
 def event_reason(content: Mapping[str, Any]) -> str:
     """The reason as the pod's Events have it; empty where the operator writes none."""
     return "" if content["reason"] == "NotOurs" else str(content["reason"])
+
+
+def outcome(content: Mapping[str, Any]) -> str:
+    """The node of a pod, or why it has none, for a row of a table."""
+    if content["reason"] == "AlreadyAllocated" and content["node"] is None:
+        return f"{content['message']}: {content['finding']['reason']}"
+    return str(content["message"] or content["node"] or "")
 
 
 def _count(nodes: int) -> str:
