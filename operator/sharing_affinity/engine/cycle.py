@@ -85,6 +85,8 @@ class SchedulingCycle:
             # The pod is tried again if a claim does not get its allocation, or loses it.
             parking = Parking(pod, lasting)
             self.assume(decision)
+            if self._state.plans.enabled:
+                self._state.plans.services.placed(self._state.pods[pod], now)
         else:
             passing = decision.reason in _PASSING
             # A finding about one pod or its claims does not apply to equal pods.

@@ -114,7 +114,7 @@ class DrainSearch:
                 if not pod.controller or pod.group or len(state.surroundings.budgets.guarding(pod)) > 1:
                     return None
                 pods[pod.key] = pod
-        return [pods[key] for key in sorted(pods)]
+        return sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))  # as the queue takes them
 
     def _play(self, device: DeviceUse, pods: list[Pod], world: WhatIf) -> tuple[Move, ...]:
         """Drain a device. Returns no moves if that does not reduce the number of locked devices."""

@@ -18,15 +18,14 @@ def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
     """Try these pods, in the order of the queue. Returns whether one of them got its node."""
     engine, joined = simulation.engine, simulation.joined
     before = len(joined)
-    pods = [simulation.pods[key] for key in keys if key in simulation.pods and key not in joined]
+    pods = [simulation.pods[key] for key in keys if key in simulation.pods and engine.pinned_node(key)]
     for pod in sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key)):
-        node = engine.pinned_node(pod.key)
-        if not node or pod.gates or isinstance(simulation.decisions.get(pod.key), Placed):
+        if pod.key in joined or pod.gates or isinstance(simulation.decisions.get(pod.key), Placed):
             continue
         if (misfit := final_answer(partial(engine.misfit, pod.key), engine.extract)) is not None:
             simulation.misfits[pod.key] = misfit
             continue
         simulation.misfits.pop(pod.key, None)
         joined.add(pod.key)
-        engine.take("Pod", replace(pod, nominated_node=node), simulation.now)
+        engine.take("Pod", replace(pod, nominated_node=engine.pinned_node(pod.key)), simulation.now)
     return len(joined) > before

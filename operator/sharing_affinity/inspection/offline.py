@@ -10,6 +10,7 @@ import hashlib
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 
 from sharing_affinity.api import names
 from sharing_affinity.api import record as records
@@ -22,7 +23,6 @@ from sharing_affinity.engine import (
     NotServed,
     Placed,
     PodKey,
-    Reason,
 )
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
@@ -64,23 +64,19 @@ def run(simulation: Simulation) -> Simulation:
 
 def settle(simulation: Simulation) -> None:
     """Decide until nothing changes. No pod is created or deleted."""
-    decisions, schedule = simulation.decisions, partial(kube_scheduler.schedule, simulation)
+    engine, decisions, now = simulation.engine, simulation.decisions, simulation.now
+    schedule = partial(kube_scheduler.schedule, simulation)
+    arrived, simulation.arrived = simulation.arrived, []
+    schedule({*arrived, *simulation.misfits})
     while True:
-        for decided in simulation.engine.run_until_settled(simulation.now, _no_uuid):
+        for decided in engine.run_until_settled(now, _no_uuid):
             if isinstance(decision := decided.decision, Placed):
                 decisions[decided.pod] = decision
                 _write(simulation, decision)
-                schedule(
-                    {
-                        key
-                        for write in decision.writes
-                        for key in simulation.users[write.namespace, write.name]
-                    }
-                )
+                sharing = (simulation.users[write.namespace, write.name] for write in decision.writes)
+                schedule(set(chain.from_iterable(sharing)))
                 continue
             decisions |= {pod: decision for pod in decided.pods if not isinstance(decisions.get(pod), Placed)}
-            if decision.reason is Reason.NOT_OURS:
-                schedule([decided.pod])
         if not schedule(list(simulation.misfits)):
             return
 

@@ -44,6 +44,8 @@ class Simulation:
     users: dict[PodKey, list[PodKey]] = field(default_factory=dict)
     """The pods that have named each claim."""
     rollouts: list[Rollout] = field(default_factory=list)
+    arrived: list[PodKey] = field(default_factory=list)
+    """The pending pods that kube-scheduler has not tried yet."""
     joined: set[PodKey] = field(default_factory=set)
     misfits: dict[PodKey, Finding] = field(default_factory=dict)
     """Pending pods whose claims were allocated without a decision on them: those that fit on the node of the
@@ -54,6 +56,7 @@ class Simulation:
         self.every_pod[pod.key] = pod
         if not pod.finished and not pod.node_name and not pod.meta.deleting:
             self.pods[pod.key] = pod
+            self.arrived.append(pod.key)
         for entry in pod.claims:
             self.users.setdefault((pod.meta.namespace, entry.claim), []).append(pod.key)
 

@@ -178,7 +178,11 @@ class Cluster(Scaling):
         for _ in range(12):
             before = len(self.log)
             self.wait(quiet)
-            if not (self.ends_at or self.away or any(done != "close" for done, *_ in self.log[before:])):
+            if not (
+                self.ends_at
+                or self.away
+                or any(done not in ("close", "end") for done, *_ in self.log[before:])
+            ):
                 return
         busy = Counter(done for done, *_ in self.log[before:])
         raise Broken("nodes come to rest" if busy["add"] else "pods come to rest", self.log[before:])
@@ -200,14 +204,16 @@ class Cluster(Scaling):
     def turn(self):
         self.extract()
         self.count_budgets()
+        self.schedule()
         self.engine.plan(self.now)
         plans = self.engine.plans()
         for plan in plans:
             if ("close", plan.pod[1], plan.since) not in self.log:
                 self.log.append(("close", plan.pod[1], plan.since))
                 self.on_plan(self, plan)
-        orders = self.engine.review_plans(self.now).orders
-        for order in orders:
+        review = self.engine.review_plans(self.now)
+        self.log += [("end", ending) for ending in review.endings]
+        for order in (orders := review.orders):
             self.obey(order)
         decided = self.engine.work(self.now, self.new_uuid, iter((True, False)).__next__)
         placed = [one.decision for one in decided if isinstance(one.decision, Placed)]

@@ -22,6 +22,9 @@ def of_lock_plan(cluster, plan):
     """The waiter fits once the plan's holders are gone, and each of them has to go."""
     waiter, scene = plan.pod[1], cluster.scene()
     devices = {device for _, _, device in plan.devices}
+    for pod in {*cluster.waiting()} - {waiter}:  # a pod counts on its node as soon as it has devices there
+        own = (claim for claim, want in scene.asks[pod].claims(pod).items() if not want.name)
+        scene.where.update((pod, scene.held[claim].node) for claim in own if claim in scene.held)
 
     def fits(closed, victims):
         holders = scene.holders(plan.node, closed)
@@ -71,7 +74,7 @@ def _add_planned_nodes(played, needs, served):
     Then the next plan has the rest. Only a claim that pods share cannot move to a further node."""
     asks, before = dict(played.asks_of), set(played.ran)
     wanted = Counter(asks[pod] for pod in served if not any(want.name for want in asks[pod].wants))
-    for _ in served:
+    for _ in range(10):
         for need in needs:
             played.add_node(zones_of(need.wish.nodes)[0])
         played.wait(6 * TICK)
@@ -122,11 +125,11 @@ def of_commands(cluster):
     with_nodes = {pod for pod in keyless if cluster.asks_of[pod].zone in zones}
     agrees = with_nodes <= warned <= keyless and not any(map(nodes.get, keyless))
     require(agrees, "preflight agrees with simulate", warned, keyless)
-    if any(cluster.asks_of[name].controller and "is closed" in pod["message"] for name, pod in said.items()):
-        return  # whether a replica may join a closed device depends on how soon the one before it is bound
     played = cluster.fork(autoscaling=False)
     played.obey = lambda order: None  # time stands still in a simulation, so no pod is evicted
     played.run()
+    if any(entry[0] == "end" for entry in played.log[len(cluster.log) :]):
+        return  # the operator reviews plans ten times a second, so which pod finds the device open is a race
     true = {pod: played.ran.get(pod) or played.nominated.get(pod) for pod in pods}
     predicted, found = (Counter((cluster.asks_of[pod].app, on[pod]) for pod in pods) for on in (nodes, true))
     require(predicted == found, "simulate comes true", predicted - found, found - predicted)

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 from harness.closed_loop.history import History
 
-OPEN = {"evictions serve their pod", "nodes come to rest", "a gang with planned nodes starts"}
+OPEN = {"evictions serve their pod", "a gang with planned nodes starts"}
 """Promises that do not hold on every busy cluster. `test_open_faults.py` shows each."""
 
 

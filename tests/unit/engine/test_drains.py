@@ -103,3 +103,10 @@ def test_the_search_says_when_it_stops_at_a_limit(monkeypatch, limit):
     monkeypatch.setattr(drains, limit, 1)
     part = world.engine.drains(world.now, world.new_uuid)
     assert (len(whole.drains), whole.complete, len(part.drains), part.complete) == (2, True, 1, False)
+
+
+def test_replacements_are_played_in_the_order_of_the_queue():
+    pods = [*holder("a1", "A", "a/eth1", "4"), *holder("a2", "A", "a/eth1", "4", priority=10)]
+    world = cluster(*BIG, *pods, nodes="ab")
+    (drain,) = world.engine.drains(world.now, world.new_uuid).drains
+    assert [move.pod[1] for move in drain.moves] == ["a2", "a1"]

@@ -51,6 +51,12 @@ class Services:
         while self._left and self._left[oldest := next(iter(self._left))] < now - MEMORY:
             del self._left[oldest]
 
+    def placed(self, pod: Pod, now: float) -> None:
+        """A pod has got its devices. Whether the next replica may join must not depend on its bind."""
+        if (service := service_of(pod)) is not None and service not in self._holders:
+            self._left.pop(service, None)
+            self._left[service] = now
+
     def is_replacement(self, pod: Pod) -> bool:
         service = service_of(pod)
         if service is None or service in self._holders or service in self._left:

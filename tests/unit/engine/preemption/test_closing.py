@@ -240,3 +240,14 @@ def test_the_end_of_a_plan_wakes_only_pods_that_can_join_and_passes_the_device_o
     assert [one.pod[1] for one in w.engine.work(w.now, w.new_uuid)] == ["same"]
     w.run()
     assert w.closed() == {"eth1": "other"}
+
+
+def test_a_replica_joins_a_closed_device_also_before_the_one_before_it_is_bound():
+    w = Preempting("close", *o.equipped("node-a", "eth1"), *o.equipped("node-b", "eth2"))
+    w.start("holder", "A")
+    w.start("waiter", "B", 10, nodeSelector={"kubernetes.io/hostname": "node-a"})
+    w.bind = lambda placed: None
+    assert [w.start(name, "A", slots="9", owner="ReplicaSet/web") for name in ("first", "second")] == [
+        ["eth2"],
+        ["eth1"],
+    ]
