@@ -1,4 +1,4 @@
-"""Plays the API server, kube-scheduler, the controllers, the kubelets and an autoscaler for one engine."""
+"""Plays the API server, kube-scheduler, the controllers and the kubelets for one engine."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from collections import Counter
 from copy import copy
 
 from harness.closed_loop import workloads
+from harness.closed_loop.autoscaler import Autoscaled
 from harness.closed_loop.judge import Held, Scene
-from harness.node_groups import Scaling, node_group
 from harness.volumes import ZONE
 from harness.worlds import START
 from sharing_affinity.api.marks import GUARD_ENTRY
@@ -29,13 +29,12 @@ class Broken(AssertionError):  # noqa: N818 - a verdict
         self.promise = promise
 
 
-class Cluster(Scaling):
+class Cluster(Autoscaled):
     """``log`` has all that was done. ``on_plan`` is called with each new plan of the preemption of locks."""
 
     def __init__(self, machine=workloads.PLAIN, mode="off", most=0):
-        group = [node_group(maxNodes=most, startupTimeoutSeconds=60)] if most else []
-        super().__init__(*workloads.setting(), *group, mode=mode, closed_share=1.0, **TIMES)
-        self.machine, self.autoscaling = machine, bool(most)
+        super().__init__(most, *workloads.setting(), mode=mode, closed_share=1.0, **TIMES)
+        self.machine = machine
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
         self.log, self.ran, self.made = [], {}, 0
         self.on_plan = lambda cluster, plan: None
@@ -336,38 +335,3 @@ class Cluster(Scaling):
         self.show({**raw, "spec": {**raw["spec"], "nodeName": node}, "status": {**raw["status"], **status}})
         self.log.append(("bind", pod, node))
         self.ran[pod] = node
-
-    # The autoscaler.
-
-    def autoscale(self):
-        """Steer, bind the ask pods or add their nodes, and remove the nodes that nothing keeps."""
-        self.round()
-        for name in self.asks():
-            ask, scene = self.engine.fleet("nics", NAMESPACE).asks, self.scene()
-            pod = next(pod for pod in ask if pod.meta.name == name)
-            taken = self.kept() | {other.node_name for other in ask}
-            zones = zones_of(pod.node_affinity)
-            used = Counter()
-            for other, node in scene.where.items():
-                used[node] += scene.asks[other].cpu
-            room = workloads.CPUS - pod.requests.get("cpu", 0) / 1000
-            free = (
-                n for n, zone in scene.zones.items() if n not in taken and zone in zones and used[n] <= room
-            )
-            if not (node := next(free, "")):
-                node = self.add_node(zones[0])
-                self.log.append(("add", node))
-            self.change((NAMESPACE, name), "spec", nodeName=node)
-        while any("nodeName" in raw["spec"] for raw in self.placeholders("ask")) and not self.away:
-            self.round()  # the operator takes a fraction of a second to make room for the real pods
-        scene = self.scene()
-        taken = self.kept() | {raw["spec"].get("nodeName") for raw in self.placeholders("ask")}
-        taken |= {node for pod, node in scene.where.items() if scene.asks[pod] != workloads.AGENT}
-        for node in sorted(scene.zones.keys() - taken - {held.node for held in scene.held.values()}):
-            self.log.append(("remove", node))
-            self.remove_node(node)
-
-
-def zones_of(selector):
-    """The zones in which a new node meets the selector."""
-    return [zone for zone in workloads.ZONES if selector is None or selector.matches("new", {ZONE: zone})]

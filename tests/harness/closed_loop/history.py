@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from random import Random
 
-from harness.closed_loop import predictions, workloads
+from harness.closed_loop import node_promises, predictions, workloads
 from harness.closed_loop.cluster import TICK, Broken, Cluster
 
 STEPS = 10
@@ -49,7 +49,7 @@ class History:
             self._deploy(claims=True)
         self._check(predictions.of_commands)
         cluster.run()
-        self._check(predictions.of_questions, *[predictions.of_scale_up] * cluster.autoscaling)
+        self._check(predictions.of_questions, *[node_promises.of_scale_up] * cluster.autoscaling)
 
     def _check(self, *checks):
         for check in checks:

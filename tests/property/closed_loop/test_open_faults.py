@@ -4,7 +4,7 @@ Each test expects the broken promise. So it fails when the fault is fixed, and t
 """
 
 import pytest
-from harness.closed_loop import predictions
+from harness.closed_loop import node_promises, predictions
 from harness.closed_loop.cluster import TICK, Broken, Cluster
 from harness.closed_loop.workloads import Ask, Machine, Want
 
@@ -66,4 +66,4 @@ def test_nodes_are_planned_for_a_gang_that_cannot_start():
     cluster.deploy(Ask("gang", (Want("b"),), gang=2, volume="data", controller=""), 2)
     cluster.run()
     with pytest.raises(Broken, match="a gang with planned nodes starts"):
-        predictions.of_scale_up(cluster)
+        node_promises.of_scale_up(cluster)
