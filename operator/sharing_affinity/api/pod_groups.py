@@ -18,6 +18,8 @@ class PodGroup:
     """Name, claim and template of each entry in spec.resourceClaims."""
     unsupported: str
     """A field that restricts the placement in a way that the operator does not know."""
+    ends_whole: bool = False
+    """Whether kube-scheduler preempts all members if it needs the room of one."""
 
     def owns(self, entry: PodClaim) -> bool:
         """Whether a pod's entry stands for a claim of the group."""
@@ -37,4 +39,5 @@ def parse_pod_group(raw: object) -> PodGroup:
     if spec.text("parentCompositePodGroupName"):
         unsupported.append("spec.parentCompositePodGroupName")
     min_count = policy.obj("gang").integer("minCount")
-    return PodGroup(read_meta(root), min_count, frozenset(claims), unsupported[0] if unsupported else "")
+    whole = spec.obj("disruptionMode").has("all")
+    return PodGroup(read_meta(root), min_count, frozenset(claims), next(iter(unsupported), ""), whole)

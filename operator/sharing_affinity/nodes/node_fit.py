@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import cached_property
 from typing import Final
 
@@ -12,7 +12,7 @@ from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.nodes.fit import shortage, static_reason
 from sharing_affinity.nodes.population import Population
-from sharing_affinity.nodes.preemption import Budgets, Victims, victims_of
+from sharing_affinity.nodes.preemption import Budgets, Unit, Victims, victims_of
 from sharing_affinity.nodes.topology import Neighbours
 from sharing_affinity.nodes.usage import Load
 
@@ -85,7 +85,9 @@ class NodeFit:
         maps, unless a device plugin offers it there."""
         return [(r, amount) for r, amount in self._amounts if r not in self.mapped or node.allocatable.get(r)]
 
-    def preempted(self, node: Node, budgets: Budgets, version: KubernetesVersion) -> Victims | None:
+    def preempted(
+        self, node: Node, budgets: Budgets, version: KubernetesVersion, unit_of: Callable[[Pod], Unit]
+    ) -> Victims | None:
         """The pods that kube-scheduler would evict on a node that fails `beside`. ``None``: it would not."""
         usage = self._population.usage
         if not self.pod.preempts or not usage.has_below(self.pod.priority):
@@ -96,4 +98,5 @@ class NodeFit:
             lambda load, evicted: self.beside(node, load, evicted) is None,
             budgets,
             version,
+            unit_of,
         )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
+from itertools import chain
 from math import inf
 from typing import NamedTuple
 
@@ -19,26 +20,25 @@ from sharing_affinity.nodes.usage import Load, PodKey
 
 Budgets = Callable[[Pod], Iterable[DisruptionBudget]]
 """Gives the budgets that select a pod."""
+Unit = tuple[Pod, ...]
+"""The pods that kube-scheduler evicts together, on whatever nodes they run."""
 
 
 class Victims(NamedTuple):
     """The pods to evict, the most important first. ``violations`` of them exceed a PodDisruptionBudget."""
 
-    pods: tuple[Pod, ...]
-    violations: int
+    pods: tuple[Pod, ...] = ()
+    violations: int = 0
 
     @property
     def harm(self) -> tuple[float, ...]:
         """A sort key: kube-scheduler takes the node with the least harm."""
-        first = self.pods[0]
+        if not self.pods:
+            return (0, -inf, 0, 0, 0)
+        highest = self.pods[0].priority
         priorities = sum(pod.priority + 2**31 for pod in self.pods)
-        return (
-            self.violations,
-            first.priority,
-            priorities,
-            len(self.pods),
-            -(parse_time(first.started) or inf),
-        )
+        earliest = min(parse_time(pod.started) or inf for pod in self.pods if pod.priority == highest)
+        return self.violations, highest, priorities, len(self.pods), -earliest
 
 
 def victims_of(
@@ -47,38 +47,42 @@ def victims_of(
     fits: Callable[[Load, Collection[Pod]], bool],
     budgets: Budgets,
     version: KubernetesVersion = DEFAULT_VERSION,
+    unit_of: Callable[[Pod], Unit] = lambda pod: (pod,),
 ) -> Victims | None:
     """Find the victims on a node where the pod does not fit now. ``None``: evictions do not help.
 
-    All pods of lower priority are removed, and then as many as possible return. ``fits`` gets the pods that
-    stay and those that do not. Before 1.38, no budget protects a pod without labels.
+    All pods of lower priority are removed, and then as many as possible return. ``fits`` gets the pods of the
+    node that stay and those that do not. Before 1.38, no budget protects a pod without labels.
     """
-    importance = _importance_then_uid if version >= V1_38 else _importance
-    lower = sorted((other for other in load.pods.values() if other.priority < pod.priority), key=importance)
-    evicted = {other.key: other for other in lower}
-    if not lower or not fits(staying := load.without(evicted), lower):
+    evicted = {key: other for key, other in load.pods.items() if other.priority < pod.priority}
+    if not evicted or not fits(staying := load.without(evicted), evicted.values()):
         return None
-    protected = _protected([other for other in lower if other.labels or version >= V1_38], budgets)
-    for other in sorted(lower, key=lambda other: other.key not in protected):
-        staying.add(evicted.pop(other.key))
+    distinct = {unit[0].key: unit for unit in map(unit_of, evicted.values())}
+    units = sorted(distinct.values(), key=lambda unit: _importance(unit, version))
+    protected = _protected((one for one in chain(*units) if one.labels or version >= V1_38), budgets)
+    for unit in sorted(units, key=lambda unit: protected.isdisjoint(one.key for one in unit)):
+        here = [one.key for one in unit if one.key in evicted]
+        for key in here:
+            staying.add(evicted.pop(key))
         if not fits(staying, evicted.values()):
-            evicted[other.key] = staying.remove(other.key)
-    return Victims(tuple(other for other in lower if other.key in evicted), len(protected & evicted.keys()))
+            evicted |= {key: staying.remove(key) for key in here}
+    pods = tuple(chain(*(unit for unit in units if any(one.key in evicted for one in unit))))
+    return Victims(pods, sum(one.key in protected for one in pods))
 
 
-def ranked(pods: Iterable[Pod]) -> Victims:
-    """Victims that exceed no budget, in the order that `Victims.harm` needs."""
-    return Victims(tuple(sorted(pods, key=_importance)), 0)
+def ranked(pods: Iterable[Pod], violations: int = 0) -> Victims:
+    """Victims in the order that `Victims.harm` needs."""
+    return Victims(tuple(sorted(pods, key=lambda pod: _importance((pod,), DEFAULT_VERSION))), violations)
 
 
-def _importance(pod: Pod) -> tuple[int, bool, str, PodKey]:
-    """A sort key: higher priority first, then an earlier start."""
-    return -pod.priority, not pod.started, pod.started, pod.key
+def _importance(unit: Unit, version: KubernetesVersion) -> tuple[object, ...]:
+    """A sort key: higher priority first, then members of a PodGroup, more pods, and an earlier start.
 
-
-def _importance_then_uid(pod: Pod) -> tuple[int, bool, str, PodKey]:
-    """As `_importance`. Since 1.38 the lower UID wins among equal pods; before, their order is undefined."""
-    return -pod.priority, not pod.started, pod.started, (pod.meta.uid, "")
+    Since 1.38 the lower UID wins among equal pods; before, their order is undefined.
+    """
+    first = min(unit, key=lambda pod: (not pod.started, pod.started))
+    name = first.meta.uid if version >= V1_38 else first.key
+    return -first.priority, not first.group, -len(unit), not first.started, first.started, name
 
 
 def _protected(pods: Iterable[Pod], budgets: Budgets) -> set[PodKey]:

@@ -1,7 +1,11 @@
 """Pods that fit only if kube-scheduler evicts others."""
 
+from harness.operator import MERGE
 from harness.placements import REQUIRED, term
+from harness.workloads.retries import pod_group
 from harness.workloads.stage import workload
+
+_STARTED = {"status": {"startTime": "2026-01-01T00:00:00Z"}}
 
 
 @workload
@@ -38,3 +42,15 @@ def preemption_for_anti_affinity(stage):
 def preemption_for_a_port(stage):
     port = {"ports": [{"containerPort": 80, "hostPort": 80}]}
     _evicts_the_least_important(stage, port, port)
+
+
+@workload
+def preemption_beside_a_gang_that_ends_as_a_whole(stage):
+    """The gang is younger, so one of its pods alone would be the better victim."""
+    nodes = stage.nodes(4)
+    single = stage.resident("single", nodes[0], cpu="3")
+    stage.cluster.request("PATCH", stage.path("pod", single, "status"), _STARTED, content_type=MERGE)
+    gang = pod_group(stage, "gang", 3, disruptionMode={"all": {}})
+    assert stage.start("gang", 3, templates=(), cpu="3", **gang) == nodes[1:]
+    assert stage.start("urgent", cpu="3", **stage.priority(100)) == nodes[:1]
+    assert (len(stage.pods("single")), len(stage.pods("gang"))) == (0, 3)

@@ -5,9 +5,9 @@ from harness.placements import HOST, REQUIRED, ZONE, term
 from harness.workloads.stage import workload
 
 
-def pod_group(stage, name, size):
+def pod_group(stage, name, size, **more):
     """Create a gang, and return the fields of its pods."""
-    spec = {"schedulingPolicy": {"gang": {"minCount": size}}}
+    spec = {"schedulingPolicy": {"gang": {"minCount": size}}, **more}
     stage.create("scheduling.k8s.io/v1beta1", "podgroups", name, spec=spec)
     return {"schedulingGroup": {"podGroupName": name}}
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from sharing_affinity.allocator import NodeError, Solution
 from sharing_affinity.allocator.budget import Budget
-from sharing_affinity.api import Node
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import ordinary
@@ -18,7 +18,7 @@ from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
-from sharing_affinity.nodes.preemption import Victims
+from sharing_affinity.nodes.preemption import Unit, Victims
 
 IsClosed = Callable[[DeviceId], object]
 """Whether a device is kept for another pod."""
@@ -89,7 +89,13 @@ class Attempt(NodeFit):
         """The pods that kube-scheduler would evict on a node that does not fit. ``None``: it would not."""
         budgets, version = self.state.surroundings.budgets, self.state.options.kubernetes_version
         selecting = budgets.guarding if version >= V1_38 else budgets.of  # before, empty selectors had no pod
-        return self.preempted(node, selecting, version) if node.name in self.crowded else None
+        return self.preempted(node, selecting, version, self._unit_of) if node.name in self.crowded else None
+
+    def _unit_of(self, pod: Pod) -> Unit:
+        state, counted = self.state, self.state.usage.placements()
+        if (group := state.groups.of(pod)) is None or not group.ends_whole:
+            return (pod,)
+        return tuple(state.pods[key] for key in state.groups.members(pod).arrived if key in counted) or (pod,)
 
     def search(self, node: Node) -> Solution | None:
         """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`."""
