@@ -12,9 +12,11 @@ With ``--lock-preemption``, the 5,000 pods wait for locks instead, so the operat
 have locked both devices of nine nodes in ten, and never end. The waiting pods need these nodes. They have
 1,000 values, 8 namespaces and 4 priorities, of which two are above the holders'. The newcomers have the
 lowest priority and the holders' values, so they have to pass the closed devices. For each mode a new operator
-starts, and the newcomers come as soon as it has tried all pods, while it makes its plans.
+starts. During its first pass over all pods, newcomers of the lowest and the highest priority come in turns.
+The others come after it, while the operator makes its plans.
 
-Target: the 99th percentile is at most 1 s.
+Targets: both 99th percentiles are at most 1 s, and the first pass takes at most 1.3 times as long as with
+``off``.
 """
 
 from __future__ import annotations
@@ -23,9 +25,9 @@ import argparse
 import asyncio
 import itertools
 import os
+import sys
 import time
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
 from functools import partial
 
 from harness.operator import Process, Site, install
@@ -40,6 +42,7 @@ from sharing_affinity.runtime.kube.login import Login
 PATIENCE = 60.0
 """Seconds after the last newcomer; who has no allocation then counts as having waited until then."""
 MODES = ("off", "close", "evict")
+FIRST_PASS = 1.3
 TENANTS = 8
 PRIORITIES, HOLDERS = (50, 100, 200, 300), 100
 """The priorities of the pods that wait for locks, and that of the holders."""
@@ -105,21 +108,25 @@ async def beside_hopeless(bench: Newcomers) -> list[str]:
 
 async def beside_waiters(bench: Newcomers) -> list[str]:
     """Returns the missed targets."""
-    missed = []
+    missed, starts = [], {}
     async with bench.admin:
         await bench.add_holders()
         await bench.add_waiters()
         for mode in bench.args.lock_preemption:
+            bench.shared.run(f"last-{mode}", "net-0")
             with running(bench.cluster, bench.args, more=("--lock-preemption", mode)) as operator:
                 bench.operator = operator
-                start = await bench.first_pass(f"first-{mode}")
+                starts[mode], early = await bench.first_pass(f"last-{mode}")
                 figures = await bench.newcomers(f"newcomers-{mode}")
-                figures["start"] = start
+                figures["start"], figures["p99 meanwhile"] = starts[mode], early
+                figures["start/off"] = starts[mode] / starts.get("off", starts[mode])
                 figures["closed"] = operator.metric("closed_devices")
                 figures["evicted"] = operator.metric("evictions_total", 'outcome="evicted"')
             show(mode, figures)
-            if figures["p99"] > 1:
-                missed.append(f"{mode}: p99 {figures['p99']:.2f} s")
+            limits = {"p99": 1, "p99 meanwhile": 1, "start/off": FIRST_PASS}
+            missed += [
+                f"{mode}: {name} {figures[name]:.2f}" for name in limits if figures[name] > limits[name]
+            ]
             if (mode != "off" and not figures["closed"]) or (mode == "evict" and not figures["evicted"]):
                 missed.append(f"{mode}: the waiting pods got no plans")
     return missed
@@ -173,31 +180,43 @@ class Newcomers(Bench):
 
         await self.many(partial(wait, number) for number in range(self.args.waiting))
 
-    async def first_pass(self, name: str) -> float:
-        """Seconds until a new operator has tried all pods. A pod of the lowest priority is the last."""
+    async def first_pass(self, last: str) -> tuple[float, float]:
+        """Seconds until a new operator has tried all pods, of which ``last`` has the lowest priority, and the
+        99th percentile of the waits of newcomers meanwhile."""
         began = time.monotonic()
-        self.shared.run(name, "net-0")
-        await until("the first pass", lambda: self.shared.allocation(name), self.operator, seconds=600)
-        return time.monotonic() - began
 
-    async def newcomers(self, namespace: str) -> dict[str, float]:
+        async def end() -> float:
+            await until("the first pass", lambda: self.shared.allocation(last), self.operator, seconds=600)
+            return time.monotonic() - began
+
+        await until("the operator to allocate", self.operator.allocating, self.operator)
+        ending = asyncio.create_task(end())
+        numbers = itertools.takewhile(lambda number: not (number and ending.done()), itertools.count())
+        figures = await self.newcomers(f"before-{last}", numbers, ("", f"p{PRIORITIES[-1]}"))
+        return await ending, figures["p99"]
+
+    async def newcomers(
+        self, namespace: str, numbers: Iterable[int] | None = None, priorities: Sequence[str] = ("",)
+    ) -> dict[str, float]:
         """The waits of all newcomers, and the operator's share of a core and its memory meanwhile."""
         await self.namespace(namespace)
         claims = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
         began, spent = time.monotonic(), cpu_seconds(self.operator.process.pid)
         seen = Seen(self.admin, claims, "", lambda claim: (claim.get("status") or {}).get("allocation"))
-        total = self.args.newcomers
         async with asyncio.TaskGroup() as group:
-            watching = group.create_task(seen.follow(await self.version(claims), total))
+            watching = group.create_task(seen.follow(await self.version(claims), sys.maxsize))
             ending = group.create_task(self.end_pods(namespace))
             created = {}
-            for number in range(total):
-                await self.pod_with_claim(namespace, number, self.claim(self.shared, number, 1))
+            for number in numbers or range(self.args.newcomers):
+                claim, priority = self.claim(self.shared, number, 1), priorities[number % len(priorities)]
+                await self.pod_with_claim(namespace, number, claim, priorityClassName=priority)
                 created[f"c{number}"] = time.monotonic()
                 await asyncio.sleep(0.2)
-            with suppress(TimeoutError):
-                async with asyncio.timeout(PATIENCE):
-                    await asyncio.shield(watching)
+            total = len(created)
+            for _ in range(round(PATIENCE * 10)):
+                if len(seen.times) >= total:
+                    break
+                await asyncio.sleep(0.1)
             watching.cancel()
             ending.cancel()
         now = time.monotonic()

@@ -3,7 +3,7 @@
 One control plane with 8 hand-made nodes, each with 2 devices of 4 slots. A stream of jobs with one value
 keeps all slots busy: a job runs for 4 to 8 s, and 8 more always wait. Every 30 s, two jobs with rare values
 come: one of higher priority, and one of the stream's. The operator has its shipped settings, but a short
-``--close-after``. Then `newcomers` runs with ``close`` and ``evict``, beside pods that wait for locks.
+``--close-after``. Then `newcomers` runs with each value, beside pods that wait for locks.
 
 Targets for ``close`` and ``evict``: a rare job is bound at most 3 s after the end of its device's last
 holder. So it waits at most that and the longest job, and with equal priority also ``--close-after``. At least
@@ -65,7 +65,7 @@ def main(argv: Sequence[str]) -> int:
     finally:
         cluster.down()
     print("missed: " + ", ".join(missed) if missed else "all targets of the streams met")
-    beside = ["--newcomers", str(args.newcomers), "--lock-preemption", "close", "evict"]
+    beside = ["--newcomers", str(args.newcomers), "--lock-preemption", *newcomers.MODES]
     return max(1 if missed else 0, newcomers.main(beside) if args.newcomers else 0)
 
 

@@ -211,6 +211,7 @@ class Engine:
     def resume_plans(self, now: float) -> None:
         """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""
         self._note(self._state.plans.take_over(now))
+        self._state.pending.take_over(now)
 
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""

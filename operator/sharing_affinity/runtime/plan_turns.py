@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import Final
+from typing import Final, NamedTuple
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import Review
@@ -14,26 +14,38 @@ PLANNING_SHARE: Final = 0.25
 REVIEWS: Final = 0.1
 REVIEWS_SHARE: Final = 0.1
 """Seconds between two reviews of the plans, and their maximum share of the time."""
+BEHIND_SHARE: Final = 0.03
+"""The share of each while pods wait for their decision."""
+
+
+class _Turn(NamedTuple):
+    at: float
+    seconds: float
+
+    def due(self, share: float, least: float = 0.0) -> float:
+        """When the next turn may begin."""
+        return self.at + max(least, self.seconds / share)
 
 
 class PlanTurns:
     """Only the engine's thread uses this."""
 
     def __init__(self) -> None:
-        self._plan_at = self._review_at = 0.0
+        self._planned = self._reviewed = _Turn(0.0, 0.0)
         self.next_at = float("inf")
         """When to take a turn, also if nothing changes."""
 
     def take(self, engine: Engine, now: float) -> Review | None:
         """Plan and review, as far as either is due."""
-        review = None
-        if now >= self._plan_at:
+        behind, review = engine.next_at() <= now, None
+        if now >= self._planned.due(BEHIND_SHARE if behind else PLANNING_SHARE):
             began = time.perf_counter()
             engine.plan(now, lambda: time.perf_counter() < began + SLICE)
-            self._plan_at = now + (time.perf_counter() - began) / PLANNING_SHARE
-        if now >= self._review_at:
+            self._planned = _Turn(now, time.perf_counter() - began)
+        share = BEHIND_SHARE if behind else REVIEWS_SHARE
+        if now >= self._reviewed.due(share, REVIEWS):
             began = time.perf_counter()
             review = engine.review_plans(now)
-            self._review_at = now + max(REVIEWS, (time.perf_counter() - began) / REVIEWS_SHARE)
-        self.next_at = self._review_at if engine.expects_plans() else float("inf")
+            self._reviewed = _Turn(now, time.perf_counter() - began)
+        self.next_at = self._reviewed.due(share, REVIEWS) if engine.expects_plans() else float("inf")
         return review

@@ -20,6 +20,8 @@ Rules:
 6. Every five minutes each group is tried without a hint. This should never help; a metric counts if it does.
 7. The pod that was tried is told each answer. The others of its group are told less and less often, because
    numbers of nodes change all the time.
+8. A new leader needs long to try thousands of pods. After a moment, pods that have come since its start get
+   every second turn of the new pods, whatever the priorities.
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
@@ -45,6 +47,8 @@ UNHINTED: Final = 300.0
 """Seconds after which a group is tried without a hint."""
 SHARE: Final = 4
 """If new and woken pods wait, each kind gets at least one of this many turns."""
+HEAD_START: Final = 0.5
+"""Seconds for which the pods that a new leader finds are tried strictly in order."""
 
 Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
@@ -127,6 +131,11 @@ class PendingPods:
         self._places: dict[PodKey, Place] = {}
         self._new: dict[PodKey, None] = {}
         self._new_order: list[Place] = []
+        self._backlog: set[PodKey] = set()
+        """The pods that a new leader has found, and not decided on yet."""
+        self._newcomers: list[Place] = []
+        """A heap of the other new pods, while there is a backlog."""
+        self._newcomers_from, self._newcomers_turn = 0.0, False
         self._groups: dict[Hashable, _Group] = {}
         self._group_of: dict[PodKey, _Group] = {}
         self._by_hint: dict[Hint, dict[_Group, None]] = {}
@@ -149,14 +158,18 @@ class PendingPods:
         if pod.key in self._new and self._places[pod.key] == place:
             return
         self._places[pod.key] = place
-        self._new[pod.key] = None
-        heapq.heappush(self._new_order, place)
+        self._make_new(pod.key)
 
     def drop(self, key: PodKey) -> None:
         """Remove a pod."""
         self._places.pop(key, None)
         self._new.pop(key, None)
+        self._backlog.discard(key)
         self._leave_group(key)
+
+    def take_over(self, now: float) -> None:
+        """The pods that are new now are the backlog of a new leader."""
+        self._backlog, self._newcomers, self._newcomers_from = set(self._new), [], now + HEAD_START
 
     def renew(self) -> None:
         """Make all pods new."""
@@ -167,6 +180,8 @@ class PendingPods:
         self._leave_group(key)
         self._new[key] = None
         heapq.heappush(self._new_order, self._places[key])
+        if self._backlog and key not in self._backlog:
+            heapq.heappush(self._newcomers, self._places[key])
 
     def keys(self) -> frozenset[PodKey]:
         return frozenset(self._places)
@@ -185,7 +200,7 @@ class PendingPods:
     def next(self, now: float) -> Turn | None:
         """Return the next pod to try, or ``None`` if none is due."""
         self._collect_due(now)
-        new, ready = self._first_new(), self._first_ready()
+        new, ready = self._first_new(self._new_order), self._first_ready()
         if new is None and ready is None:
             return None
         if new is None or ready is None:
@@ -200,7 +215,9 @@ class PendingPods:
             ready.stage = _Stage.TRYING
             return Turn(ready.order[0][2], ready.unhinted)
         assert new is not None
-        heapq.heappop(self._new_order)
+        self._newcomers_turn = not self._newcomers_turn
+        if self._backlog and self._newcomers_turn and now >= self._newcomers_from:
+            new = self._first_new(self._newcomers) or new
         del self._new[new[2]]
         return Turn(new[2])
 
@@ -226,6 +243,8 @@ class PendingPods:
         if key not in self._places:
             return ()
         self._new.pop(key, None)
+        if parking.patient:
+            self._backlog.discard(key)
         group = self._groups.get(parking.likeness)
         if group is None:
             group = self._groups[parking.likeness] = _Group(parking)
@@ -244,6 +263,7 @@ class PendingPods:
         group = self._groups.get(likeness)
         if group is None or group is self._group_of.get(key):
             return None
+        self._backlog.discard(key)
         self._enter_group(key, group)
         if group.stage is _Stage.PARKED and group.parking.patient:
             self._wake(group, unhinted=False)
@@ -386,8 +406,7 @@ class PendingPods:
         self._serial += 1
         heapq.heappush(heap, (when, self._serial, group))
 
-    def _first_new(self) -> Place | None:
-        order = self._new_order
+    def _first_new(self, order: list[Place]) -> Place | None:
         while order and (order[0][2] not in self._new or self._places[order[0][2]] != order[0]):
             heapq.heappop(order)
         return order[0] if order else None

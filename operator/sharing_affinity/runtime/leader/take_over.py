@@ -94,6 +94,6 @@ class TakeOver:
 
 
 def _begin(engine: Engine) -> tuple[tuple[tuple[str, str], ...], int]:
-    engine.resume_plans(time.time())
     engine.renew()
+    engine.resume_plans(time.time())
     return engine.affinity_pools(), len(engine.unsettled())

@@ -14,6 +14,7 @@ from sharing_affinity.api.reasons import Reason
 from sharing_affinity.engine.hints import NODES, POOLS, Hint
 from sharing_affinity.engine.queue.pending_pods import (
     FIRST_BACK_OFF,
+    HEAD_START,
     LONGEST_BACK_OFF,
     SHARE,
     UNHINTED,
@@ -301,3 +302,16 @@ def test_no_pod_is_lost_and_none_is_tried_twice_at_a_time(steps: list[tuple[str,
         tried.add(turn)
         queue.drop(("default", turn))
     assert tried == known
+
+
+@pytest.mark.parametrize(("seconds", "order"), [(0.0, "abcdxy"), (HEAD_START, "xaybcd")])
+def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(seconds: float, order: str) -> None:
+    queue = Queue(**dict.fromkeys("abcd", 5))
+    queue.take_over(queue.now)
+    queue.add("x")
+    queue.add("y")
+    queue.now += seconds
+    assert "".join(queue.turns()) == order
+    queue.add("low")
+    queue.add("high", 5)
+    assert queue.turns() == ["high", "low"]
