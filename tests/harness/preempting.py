@@ -110,7 +110,12 @@ class Preempting(World):
             if victim.name in self.refusing:
                 return
             self.evicted.append(victim.name)
+            self.mark_evicted(victim[:2])
             self.change(victim[:2], "metadata", deletionTimestamp=format_time(self.now))
+
+    def mark_evicted(self, key):
+        condition = {"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"}
+        self.change(key, "status", conditions=[condition])
 
     def fail_over(self):
         """A new process takes over, which knows only the objects."""

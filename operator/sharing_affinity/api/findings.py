@@ -301,6 +301,26 @@ class Cause(Enum):
         "wait until they have ended",
         Actor.NOBODY,
     )
+    ALSO_FULL = (
+        "{situation}; then kube-scheduler has to preempt {victims} pod(s) on the node ({problem})",
+        "wait until all of them have ended",
+        Actor.NOBODY,
+    )
+    BUDGET_IN_THE_WAY = (
+        "{situation}; {budget} does not allow their eviction",
+        "wait until they end, or let the budget allow more disruptions",
+        Actor.ADMINISTRATOR,
+    )
+    PLAN_PAUSED = (
+        "the operator keeps {devices} for this pod, although {problem}",
+        "wait; if that lasts, the operator chooses again",
+        Actor.NOBODY,
+    )
+    EVICTED_IN_VAIN = (
+        "pods were evicted for this pod before, and it did not get their device",
+        "wait; it may evict again after a rest",
+        Actor.NOBODY,
+    )
     COULD_CLOSE = (
         "new pods can keep device {device} locked for ever",
         "start the operator with --lock-preemption=close, so that the pod gets it after its present holders",

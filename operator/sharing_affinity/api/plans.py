@@ -5,7 +5,7 @@ The condition's time is the start of the plan, and its message is JSON::
     {"version":1,"node":"a","devices":[["DRIVER","POOL","DEVICE"]],"victims":["UID"],"evicted":false}
 
 Victims are named by UID alone, because they may be in other namespaces. ``evicted``: an earlier plan has
-evicted pods for this one. A condition without devices says only that.
+evicted pods for this one, and no evictions are under way. A condition without devices says only that.
 """
 
 from __future__ import annotations

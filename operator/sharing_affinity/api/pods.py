@@ -110,6 +110,10 @@ class Pod:
     plan: StoredPlan | None = None
     told: bool = False
     """Whether the operator has told the pod why it waits."""
+    ready: bool = True
+    """A pod without any condition, as people write it, counts as ready."""
+    evicted: bool = False
+    """Whether the Eviction API has accepted a request for the pod."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -125,7 +129,7 @@ def parse_pod(raw: object) -> Pod:
     root = Reader.document_of(raw, "Pod")
     spec, status, metadata = root.obj("spec"), root.obj("status"), root.obj("metadata")
     unsupported: list[str] = []
-    scheduled, refusal, plan, told = _conditions(status)
+    scheduled, refusal, plan, told, ready, evicted = _conditions(status)
     labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
     resources, counts, host_ports, features = _read_containers(root)
     node_selector, tolerations = _read_node_rules(spec)
@@ -171,6 +175,8 @@ def parse_pod(raw: object) -> Pod:
         grace=spec.integer("terminationGracePeriodSeconds", 30),
         plan=plan,
         told=told,
+        ready=ready,
+        evicted=evicted,
     )
 
 
@@ -273,8 +279,9 @@ def _affinity(part: Reader) -> _Affinity:
     )
 
 
-def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None, bool]:
-    scheduled, refusal, plan, told = False, None, None, False
+def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None, bool, bool, bool]:
+    scheduled, refusal, plan, told, evicted = False, None, None, False, False
+    ready = not status.data.get("conditions")
     for condition in status.each("conditions"):
         kind = condition.data.get("type")
         if kind == "PodScheduled":
@@ -285,7 +292,11 @@ def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None
             plan = read_plan(condition)
         elif kind == CLAIMS_ALLOCATED:
             told = True
-    return scheduled, refusal, plan, told
+        elif kind == "Ready":
+            ready = condition.data.get("status") == "True"
+        elif kind == "DisruptionTarget":
+            evicted = condition.data.get("reason") == "EvictionByEvictionAPI"
+    return scheduled, refusal, plan, told, ready, evicted
 
 
 def _pod_group(spec: Reader) -> str:

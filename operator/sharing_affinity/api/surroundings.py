@@ -32,6 +32,8 @@ class DisruptionBudget:
     disrupted: frozenset[str]
     selects_all: bool = False
     """The selector is empty, and not absent. For the Eviction API, that is every pod of the namespace."""
+    guards_unready: bool = True
+    """Whether the Eviction API asks the budget also for a pod that is not ready."""
 
 
 def parse_namespace(raw: object) -> Namespace:
@@ -49,10 +51,12 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
     root = Reader.document_of(raw, "PodDisruptionBudget")
     status, given = root.obj("status"), root.obj("spec").data.get("selector") is not None
     selector = read_label_selector(root.obj("spec").obj("selector"))
+    always = root.obj("spec").text("unhealthyPodEvictionPolicy") == "AlwaysAllow"
     return DisruptionBudget(
         read_meta(root),
         selector,
         status.integer("disruptionsAllowed"),
         frozenset(status.obj("disruptedPods").data),
         given and not selector.requirements,
+        not always and not status.integer("currentHealthy") >= status.integer("desiredHealthy") > 0,
     )

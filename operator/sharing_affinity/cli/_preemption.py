@@ -35,7 +35,10 @@ def add_times(parser: argparse._ActionsContainer) -> None:
             "close a device also to younger pods of equal priority after this long (default: 1m)",
         ),
         ("--reopen-after", "open a closed device if no holder has left for this long (default: 5m)"),
-        ("--eviction-deadline", "repeat refused evictions for this long, then open the device (default: 2m)"),
+        (
+            "--eviction-deadline",
+            "repeat refused evictions, or wait for a missing node or pool, for this long (default: 2m)",
+        ),
     ):
         parser.add_argument(flag, type=_arguments.positive_duration, metavar="TIME", help=text)
 

@@ -22,6 +22,7 @@ from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.preemption.admission import Admission
+from sharing_affinity.engine.preemption.outlook import describe
 from sharing_affinity.engine.preemption.supervisor import Supervisor
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
@@ -84,7 +85,7 @@ class Engine:
         self._follow_ups = FollowUps(self._state)
         self._admission = Admission(self._state, self._placer)
         self._supervisor = Supervisor(self._state, self._admission)
-        self._cycle = SchedulingCycle(self._state, self._placer, self._admission, self._supervisor)
+        self._cycle = SchedulingCycle(self._state, self._placer, self._admission)
         self._node_planner = NodePlanner(self._state, self._placer, self._evaluations)
         self._note = self._state.note
 
@@ -215,7 +216,7 @@ class Engine:
 
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""
-        return tuple(self._supervisor.describe(plan) for _, plan in sorted(self._state.plans.by_pod.items()))
+        return tuple(describe(self._state, plan) for _, plan in sorted(self._state.plans.by_pod.items()))
 
     def scale_up(self, now: float) -> Generator[None, None, ScaleUp]:
         """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps."""

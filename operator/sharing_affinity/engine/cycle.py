@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final, TypeGuard
 
 from sharing_affinity.api.findings import Cause
@@ -17,7 +18,7 @@ from sharing_affinity.engine.gangs import Gangs, depends_on_gang
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.admission import Admission
-from sharing_affinity.engine.preemption.supervisor import Supervisor
+from sharing_affinity.engine.preemption.outlook import advice, outlook
 from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
@@ -35,11 +36,9 @@ def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
 class SchedulingCycle:
     """`Engine` describes the methods that it shares with this class."""
 
-    def __init__(
-        self, state: ClusterState, placer: Placer, admission: Admission, supervisor: Supervisor
-    ) -> None:
+    def __init__(self, state: ClusterState, placer: Placer, admission: Admission) -> None:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
-        self._admission, self._supervisor = admission, supervisor
+        self._admission = admission
 
     def take(self, turn: Turn, now: float, new_uuid: Callable[[], str], decide: Decide) -> list[Decided]:
         """``decide`` is :meth:`Engine.decide`, which a subclass may override."""
@@ -48,7 +47,8 @@ class SchedulingCycle:
             return self._take_for_gang(turn, now, new_uuid)
         like = likeness(state, key)
         if state.plans.enabled:  # closed devices are open to their waiter and to replacements
-            like = key if key in state.plans.by_pod else (like, service_of(state.pods[key]))
+            alone = key in state.plans.by_pod or state.pods[key].meta.uid in state.plans.evicted
+            like = key if alone else (like, service_of(state.pods[key]))
         standing = state.pending.standing(like)
         if standing is not None and standing.answer is not None:
             # An equal pod was refused, and no event since then could help.
@@ -97,7 +97,8 @@ class SchedulingCycle:
             hints, retry_at = decision.hints | lasting, decision.retry_at
             if self._state.plans.enabled and _found_no_node(decision):
                 self._admission.offer(self._state.pods[pod])
-                retry_at = min(filter(None, (retry_at, self._admission.next_rest_end(now))), default=None)
+                rest_end = self._admission.next_rest_end(self._state.pods[pod], now)
+                retry_at = min(filter(None, (retry_at, rest_end)), default=None)
             parking = Parking(like if shared else pod, hints, decision, retry_at, patient=not passing)
         return self._decided(turn, decision, pending.park(pod, parking, now))
 
@@ -116,14 +117,16 @@ class SchedulingCycle:
         if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
             return guarded(decision)
         if pod in self._state.plans.by_pod and _found_no_node(decision):
-            return replace(decision, outlook=self._supervisor.outlook(self._state.plans.by_pod[pod]))
+            return replace(decision, outlook=outlook(self._state, self._state.plans.by_pod[pod]))
         return decision
 
     def explain(self, pod: PodKey, now: float) -> Decision:
         decision = self.decide(pod, now, lambda: "", detail=1 << 30)
         if _found_no_node(decision):
             with suppress(NotReady):
-                return replace(decision, advice=self._admission.attempt(pod, now, self._admission.advice))
+                return replace(
+                    decision, advice=self._admission.attempt(pod, now, partial(advice, self._admission))
+                )
         return decision
 
     def assume(self, placed: Placed) -> Changes:

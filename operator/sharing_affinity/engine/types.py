@@ -411,7 +411,7 @@ class Review:
 @dataclass(frozen=True, slots=True)
 class Preempting:
     """A pod's plan for people. ``holders`` are the claims of other pods on its devices, and ``victims`` those
-    pods to evict that are still there."""
+    pods to evict that are still there. kube-scheduler will preempt the ``preempted`` for their room."""
 
     pod: PodKey
     node: str
@@ -420,6 +420,7 @@ class Preempting:
     holders: int
     evicts: bool
     victims: tuple[PodKey, ...]
+    preempted: tuple[PodKey, ...] = ()
 
 
 class DeviceState(StrEnum):

@@ -44,4 +44,5 @@ def plan_fields(plan: Preempting) -> JSON:
         "holders": plan.holders,
         "evicts": plan.evicts,
         "victims": [pod_fields(key) for key in sorted(plan.victims)],
+        **({"preempted": [pod_fields(key) for key in sorted(plan.preempted)]} if plan.preempted else {}),
     }

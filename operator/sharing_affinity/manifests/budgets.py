@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from sharing_affinity.api import Pod
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.surroundings import parse_disruption_budget
-from sharing_affinity.manifests.documents import JSON, Document
+from sharing_affinity.manifests.documents import JSON
 from sharing_affinity.manifests.inventory import Inventory, identity_of
 
 _KIND = "PodDisruptionBudget"
@@ -32,11 +32,10 @@ def with_status(inventory: Inventory, pods: Iterable[Pod]) -> Iterator[JSON]:
             # `kubectl create --dry-run` writes a status of zeros, which no controller has made.
             seen = status.has("disruptionsAllowed") and status.data.get("expectedPods") != 0
             if document.origin and (not seen or (stored and stored.get("spec") != raw.get("spec"))):
-                allowed = _allowed(root, live.get(identity[1], []), inventory)
-                yield {**raw, "status": {"disruptionsAllowed": allowed}}
+                yield {**raw, "status": _status(root, live.get(identity[1], []))}
 
 
-def _allowed(root: Reader, pods: list[Pod], inventory: Inventory) -> int:
+def _status(root: Reader, pods: list[Pod]) -> JSON:
     budget, spec = parse_disruption_budget(root.data), root.obj("spec")
     if not budget.selects_all:
         pods = [pod for pod in pods if budget.selector.requirements and budget.selector.matches(pod.labels)]
@@ -48,9 +47,10 @@ def _allowed(root: Reader, pods: list[Pod], inventory: Inventory) -> int:
         desired = _scaled(spec, "minAvailable", expected)
         expected = expected if isinstance(spec.data["minAvailable"], str) else len(pods)
     else:
-        return 0
-    healthy = sum(_is_healthy(pod, inventory.objects.get(("Pod", *pod.key))) for pod in pods)
-    return max(healthy - desired, 0) if expected else 0
+        return {"disruptionsAllowed": 0}
+    healthy = sum(pod.ready and bool(pod.node_name) and not pod.meta.deleting for pod in pods)
+    allowed = max(healthy - desired, 0) if expected else 0
+    return {"disruptionsAllowed": allowed, "currentHealthy": healthy, "desiredHealthy": desired}
 
 
 def _scaled(spec: Reader, field: str, total: int) -> int:
@@ -60,10 +60,3 @@ def _scaled(spec: Reader, field: str, total: int) -> int:
     if isinstance(value, str) or spec.integer(field) < 0:
         raise spec.fail(field, 'must be a number of pods, or a percentage such as "50%"')
     return spec.integer(field)
-
-
-def _is_healthy(pod: Pod, document: Document | None) -> bool:
-    """Whether a pod is ready. A bound pod without conditions, as people write it, counts as ready."""
-    conditions = (document.raw.get("status") or {}).get("conditions") if document else None
-    ready = not conditions or any(c.get("type") == "Ready" and c.get("status") == "True" for c in conditions)
-    return ready and bool(pod.node_name) and not pod.meta.deleting

@@ -1,5 +1,5 @@
-"""The pods on each node, and the resources that they use. A pod counts if it is bound, nominated, or if a
-claim was allocated for it there."""
+"""The pods on each node, and the resources that they use. A pod counts if it is bound or nominated, if a
+claim was allocated for it there, or if holders are evicted for it there."""
 
 from __future__ import annotations
 

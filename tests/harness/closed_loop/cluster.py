@@ -9,6 +9,7 @@ from copy import copy
 from harness.closed_loop import workloads
 from harness.closed_loop.autoscaler import Autoscaled
 from harness.closed_loop.judge import Held, Scene
+from harness.objects import FENCE
 from harness.volumes import ZONE
 from harness.worlds import START
 from sharing_affinity.api.marks import GUARD_ENTRY
@@ -32,11 +33,11 @@ class Broken(AssertionError):  # noqa: N818 - a verdict
 class Cluster(Autoscaled):
     """``log`` has all that was done. ``on_plan`` is called with each new plan of the preemption of locks."""
 
-    def __init__(self, machine=workloads.PLAIN, mode="off", most=0):
-        super().__init__(most, *workloads.setting(), mode=mode, closed_share=1.0, **TIMES)
+    def __init__(self, machine=workloads.PLAIN, mode="off", most=0, **options):
+        super().__init__(most, *workloads.setting(), mode=mode, closed_share=1.0, **TIMES, **options)
         self.machine = machine
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
-        self.log, self.ran, self.made = [], {}, 0
+        self.log, self.ran, self.made, self.born, self.lost = [], {}, 0, {}, set()
         self.on_plan = lambda cluster, plan: None
 
     def fork(self, **attributes):
@@ -92,12 +93,16 @@ class Cluster(Autoscaled):
         name = f"node-{self.made:02}"
         node = workloads.node(name, zone)
         node["metadata"]["creationTimestamp"] = format_time(self.now)
-        self.show(node, *workloads.slices(name, self.machine))
+        slices = workloads.slices(name, self.machine)
+        for device in slices[0]["spec"]["devices"] if self.options.fence_settle else ():
+            device["taints"] = [{**FENCE, "timeAdded": format_time(self.now)}]
+        self.show(node, *slices)
         if self.machine.agent:
             self.put(self.create(workloads.AGENT), name)
         return name
 
     def remove_node(self, name):
+        self.lost.add(name)
         for pod in [pod for pod in self.asks_of if name in (self.node_of(pod), self.nominated.get(pod))]:
             self.end_pod(pod)
         for pod, raw in self.named("Pod", NAMESPACE).items():
@@ -129,7 +134,7 @@ class Cluster(Autoscaled):
         self.made += 1
         self.now += 1.0
         name = f"{ask.app}-{self.made:03}"
-        self.asks_of[name] = ask
+        self.asks_of[name], self.born[name] = ask, (self.now, ask.priority)
         own = (
             workloads.claim(claim, want, name) for claim, want in ask.claims(name).items() if not want.name
         )
@@ -204,12 +209,9 @@ class Cluster(Autoscaled):
         self.extract()
         self.count_budgets()
         self.schedule()
-        self.engine.plan(self.now)
-        plans = self.engine.plans()
-        for plan in plans:
-            if ("close", plan.pod[1], plan.since) not in self.log:
-                self.log.append(("close", plan.pod[1], plan.since))
-                self.on_plan(self, plan)
+        evicting = {plan.pod[1]: plan for plan in self.engine.plans() if plan.evicts}
+        self.engine.plan(self.now, self._note_plans)
+        self._note_plans()
         review = self.engine.review_plans(self.now)
         self.log += [("end", ending) for ending in review.endings]
         for order in (orders := review.orders):
@@ -225,24 +227,50 @@ class Cluster(Autoscaled):
         for name in (one.pod[1] for one in placed if not one.victims):
             if name in self.waiting() and not self.asks_of[name].gang:
                 self.log.append(("refuse", name))
-        self.events += [(notice.reason, notice.name, notice.message) for notice in self.engine.notices()]
+        for notice in self.engine.notices():
+            self.events.append((notice.reason, notice.name, notice.message))
+            if "may evict again" in notice.message:
+                self._note_failure(evicting[notice.name])
         return orders or decided or bound or self.engine.extract(0) or self.engine.next_at() <= self.now
+
+    def _note_plans(self):
+        for plan in self.engine.plans():
+            if ("close", plan.pod[1], plan.since) not in self.log:
+                self.log.append(("close", plan.pod[1], plan.since))
+                self.on_plan(self, plan)
+        return True
+
+    def _note_failure(self, plan):
+        """Evictions are in vain only if the node is lost, or if a later pod takes the place."""
+        self.log.append(("fail", plan.pod[1]))
+        priority = self.asks_of[plan.pod[1]].priority
+        later = any(born >= plan.since and theirs > priority for born, theirs in self.born.values())
+        if not later and plan.node not in self.lost:
+            raise Broken("no pod is evicted in vain", (plan, self.events[-1]))
 
     def obey(self, order):
         if not isinstance(order, Evict):
             return super().obey(order)
         for pod in (victim.name for victim in order.victims):
-            if self.allowed(self.asks_of[pod]) == 0:
+            if not self.may_evict([pod]):
                 return None
+            self.mark_evicted(("default", pod))
             self.log.append(("evict", pod, order.pod[1]))
             self.delete(pod)
         return None
+
+    def may_evict(self, pods):
+        asks = Counter(self.asks_of[pod] for pod in pods if self.is_ready(pod))
+        return all(self.allowed(ask) is None or count <= self.allowed(ask) for ask, count in asks.items())
+
+    def is_ready(self, pod):
+        return bool(self.node_of(pod)) and not self.asks_of[pod].crashes
 
     def allowed(self, ask):
         if ask.spare is None or ask not in self.replicas:
             return None
         pods = (pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at)
-        return max(0, ask.spare - self.replicas[ask] + sum(bool(self.node_of(pod)) for pod in pods))
+        return max(0, ask.spare - self.replicas[ask] + sum(map(self.is_ready, pods)))
 
     def count_budgets(self):
         known = self.named("PodDisruptionBudget", "default")
@@ -299,14 +327,24 @@ class Cluster(Autoscaled):
             return False
         if self.nominated.get(pod) == node and self.ends_at.keys() & victims:
             return True
-        for other in sorted(victims, key=lambda other: -self.asks_of[other].priority):
-            if scene.without({*victims} - {other}, scene.held).has_room(pod, node):
-                victims.remove(other)
+        units = {self._unit_of(other, scene) for other in victims}
+        for unit in sorted(units, key=self._importance):
+            if scene.without({*victims} - {*unit}, scene.held).has_room(pod, node):
+                victims = [other for other in victims if other not in unit]
+        victims = sorted({member for other in victims for member in self._unit_of(other, scene)})
         for other in victims:
             self.delete(other)
         self.nominate(pod, node)
         self.log.append(("preempt", pod, victims))
         return True
+
+    def _unit_of(self, pod, scene):
+        ask = self.asks_of[pod]
+        return tuple(other for other in scene.where if scene.asks[other] == ask) if ask.whole else (pod,)
+
+    def _importance(self, unit):
+        ask = self.asks_of[unit[0]]
+        return -ask.priority, not ask.gang, -len(unit), self.born[unit[0]]
 
     def nominate(self, pod, node):
         self.nominated = {name: there for name, there in (self.nominated | {pod: node}).items() if there}
@@ -331,7 +369,11 @@ class Cluster(Autoscaled):
         self.nominated.pop(pod, None)
         raw = self.objects["Pod", "default", pod]
         status = {"phase": "Running", "startTime": format_time(self.now), "nominatedNodeName": ""}
-        status["conditions"] = [{"type": "PodScheduled", "status": "True"}]
+        ready = str(not self.asks_of[pod].crashes)
+        status["conditions"] = [
+            {"type": "PodScheduled", "status": "True"},
+            {"type": "Ready", "status": ready},
+        ]
         self.show({**raw, "spec": {**raw["spec"], "nodeName": node}, "status": {**raw["status"], **status}})
         self.log.append(("bind", pod, node))
         self.ran[pod] = node

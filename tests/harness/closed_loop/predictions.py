@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
+from itertools import combinations
 
 from harness import objects as o
-from harness.closed_loop.cluster import Broken
+from harness.closed_loop.cluster import TICK, Broken
 from sharing_affinity.api.cordons import DeviceName, cordon_of
 from sharing_affinity.engine.adoption.replay import replay
 from sharing_affinity.inspection import capacity, explanation, foresight, offline
@@ -19,18 +20,20 @@ def require(holds, promise, *details):
 
 def of_lock_plan(cluster, plan):
     """The waiter fits once the plan's holders are gone, and each of them has to go."""
-    waiter, scene = plan.pod[1], cluster.scene()
-    devices = {device for _, _, device in plan.devices}
-    for pod in {*cluster.waiting()} - {waiter}:  # a pod counts on its node as soon as it has devices there
-        own = (claim for claim, want in scene.asks[pod].claims(pod).items() if not want.name)
-        scene.where.update((pod, scene.held[claim].node) for claim in own if claim in scene.held)
+    waiter, scene = plan.pod[1], _with_coming_pods(cluster, plan.pod[1])
+    ask, devices = scene.asks[waiter], {device for _, _, device in plan.devices}
+    doomed = {*scene.ending, *(name for other in cluster.engine.plans() for _, name in other.victims)}
+    victims, preempted = {name for _, name in plan.victims}, {name for _, name in plan.preempted}
+    require(all(scene.asks[pod].priority < ask.priority for pod in victims | preempted), "victims rank lower")
+    preempted |= {pod for pod in doomed - victims if ask.preempts and scene.asks[pod].priority < ask.priority}
 
     def fits(closed, victims):
         holders = scene.holders(plan.node, closed)
         gone = holders & ({*victims} | scene.ending) if plan.evicts else holders
-        return scene.without(gone, scene.asks[waiter].claims(waiter)).fits([waiter], plan.node, closed)
+        joining = cluster.waiting() if plan.evicts else [waiter]
+        after = scene.without(gone, {claim for pod in joining for claim in scene.asks[pod].claims(pod)})
+        return after.without(preempted, after.held).fits([waiter], plan.node, closed)
 
-    victims = {name for _, name in plan.victims}
     require(fits(devices, victims), "a waiter fits", plan)
     for device in devices:
         require(not fits(devices - {device}, victims), "no device is closed for nothing", plan)
@@ -38,10 +41,57 @@ def of_lock_plan(cluster, plan):
         require(not fits(devices, victims - {victim}), "no pod is evicted for nothing", plan)
 
 
+def _with_coming_pods(cluster, waiter):
+    """A pod counts on its node as soon as it has devices there, or holders are evicted for it."""
+    scene = cluster.scene()
+    scene.where.update((plan.pod[1], plan.node) for plan in cluster.engine.plans() if plan.evicts)
+    for pod in cluster.waiting():
+        own = (claim for claim, want in scene.asks[pod].claims(pod).items() if not want.name)
+        scene.where.update((pod, scene.held[claim].node) for claim in own if claim in scene.held)
+    scene.where.pop(waiter, None)
+    return scene
+
+
 def of_evictions(cluster):
-    """Each pod for which others were evicted has run, unless its owner deleted it."""
-    waiters = {entry[2] for entry in cluster.log if entry[0] == "evict"}
+    """Each pod for which others were evicted has run, unless it was told that its place is taken. And no pod
+    waits for long that a preemption could serve."""
+    rounds = {entry[-1]: entry[0] for entry in cluster.log if entry[0] in ("evict", "fail")}
+    waiters = {pod for pod, last in rounds.items() if last == "evict"}
     require(not waiters & {*cluster.waiting()} - cluster.ran.keys(), "evictions serve their pod", waiters)
+    servable = {pod for pod in cluster.waiting() if _could_preempt(cluster, pod)}
+    for _ in range(32):  # a budget wakes no pod, but each is tried again after five minutes
+        if not servable:
+            return
+        cluster.wait(TICK)
+        servable = {pod for pod in servable & {*cluster.waiting()} if _could_preempt(cluster, pod)}
+    require(not servable, "a pod that a preemption could serve is served", servable)
+
+
+def _could_preempt(cluster, waiter):
+    ask, scene = cluster.asks_of[waiter], _with_coming_pods(cluster, waiter)
+    lower = {pod for pod in scene.where if scene.asks[pod].priority < ask.priority}
+    if not (lower and ask.preempts and ask.wants):
+        return False
+
+    def is_evictable(pod):
+        own = scene.asks[pod]
+        users = [
+            other for want in own.wants if want.name for other in scene.asks.values() if want in other.wants
+        ]
+        shares = len(users) > 1 or (users and own.controller)
+        return cluster.options.lock_preemption == "evict" and own.wants and not own.gang and not shares
+
+    for node in scene.zones:
+        here = lower.intersection(scene.pods_on(node))
+        able = sorted(filter(is_evictable, here))
+        rivals = (p for p in cluster.engine.plans() if p.node == node and p.pod[1] != waiter)
+        taken = {d for p in rivals if scene.asks[p.pod[1]].priority >= ask.priority for _, _, d in p.devices}
+        for victims in (some for size in range(len(able), -1, -1) for some in combinations(able, size)):
+            after = scene.without(victims, ask.claims(waiter))
+            devices = scene.machine.units.keys() - taken
+            if cluster.may_evict(victims) and after.without(here, after.held).fits([waiter], node, devices):
+                return True
+    return False
 
 
 def of_drains(cluster):

@@ -53,6 +53,10 @@ class Ask(NamedTuple):
     """The maxUnavailable of its PodDisruptionBudget."""
     grace: int = 10
     controller: str = "ReplicaSet"
+    crashes: bool = False
+    """Its pods never become ready, and its budget always allows the eviction of such pods."""
+    whole: bool = False
+    """Its gang is disrupted as a whole."""
 
     def claims(self, pod):
         return {want.name or f"{pod}-{index}": want for index, want in enumerate(self.wants)}
@@ -81,7 +85,7 @@ def draw_workload(random, app):
         return Ask(app, cpu=random.choice((2, 5)), preempts=False), random.randint(1, 2)
     wants = (want(), *sometimes(0.15, [want()], usual=[]))
     if gang := sometimes(0.1, 2, 3, usual=0):
-        return Ask(app, wants, cpu, gang=gang, controller=""), gang
+        return Ask(app, wants, cpu, gang=gang, controller="", whole=random.random() < 0.5), gang
     shared = sometimes(0.15, *SHARED)
     zone = sometimes(0.1, *ZONES)
     ask = Ask(
@@ -98,6 +102,7 @@ def draw_workload(random, app):
         spare=sometimes(0.2, 0, 1, usual=None),
         grace=random.choice((0, 10, 25)),
         controller=sometimes(0.7, "ReplicaSet"),
+        crashes=random.random() < 0.15,
     )
     return ask, replicas
 
@@ -167,7 +172,7 @@ def pod(name, ask, created):
         spec["topologySpreadConstraints"] = [{**rule, "labelSelector": _selector(ask.app)}]
     if ask.gang:
         spec["schedulingGroup"] = {"podGroupName": ask.app}
-    raw = o.pod(name, created=created, status={"resourceClaimStatuses": statuses}, **spec)
+    raw = o.pod(name, created=created, status={"phase": "Pending", "resourceClaimStatuses": statuses}, **spec)
     raw["metadata"]["labels"] = {"app": ask.app}
     if ask.controller:
         owner = {"apiVersion": "apps/v1", "kind": ask.controller, "name": ask.app, "uid": ask.app}
@@ -180,7 +185,10 @@ def pod_group(ask):
         "apiVersion": "scheduling.k8s.io/v1beta1",
         "kind": "PodGroup",
         "metadata": o.meta(ask.app, "default"),
-        "spec": {"schedulingPolicy": {"gang": {"minCount": ask.gang}}},
+        "spec": {
+            "schedulingPolicy": {"gang": {"minCount": ask.gang}},
+            "disruptionMode": {"all" if ask.whole else "single": {}},
+        },
     }
 
 
@@ -189,7 +197,11 @@ def budget(ask, allowed):
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
         "metadata": o.meta(ask.app, "default"),
-        "spec": {"selector": _selector(ask.app), "maxUnavailable": ask.spare},
+        "spec": {
+            "selector": _selector(ask.app),
+            "maxUnavailable": ask.spare,
+            "unhealthyPodEvictionPolicy": "AlwaysAllow" if ask.crashes else "IfHealthyBudget",
+        },
         "status": {"disruptionsAllowed": allowed, "observedGeneration": 0, "expectedPods": 1},
     }
 

@@ -186,3 +186,16 @@ def test_events_name_no_values_and_no_pods_of_other_namespaces(mode):
     assert world.events
     texts += [message for _, _, message in world.events]
     assert not [text for text in texts for word in ("hidden", "tenant", "first", "waiter") if word in text]
+
+
+def test_explain_shows_the_victims_of_both_preemptions_on_a_full_node(cli):
+    world = Preempting("off")
+    world.start("holder", "a")
+    world.show(o.pod("filler", [], nodeName="node-a", **o.cpu("7")))
+    world.start("urgent", "b", 10, **o.cpu("4"))
+    argv = ("explain", "pod", "urgent", "-f", dump(cli, world), EVICT)
+    content = cli.answer(*argv, code=1)
+
+    assert [content["plan"][kind][0]["name"] for kind in ("victims", "preempted")] == ["holder", "filler"]
+    assert content["outlook"]["reason"].endswith("has to preempt 1 pod(s) on the node (Insufficient cpu)")
+    assert "default/holder, default/filler" in cli.run(*argv)[1]

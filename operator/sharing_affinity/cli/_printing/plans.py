@@ -24,7 +24,7 @@ def show(pods: Iterable[Mapping[str, Any]]) -> None:
             pod_name(pod),
             ", ".join(f"{device['pool']}/{device['device']}" for device in plan["devices"]),
             str(plan["holders"]),
-            ", ".join(map(pod_name, plan["victims"])) or "-",
+            ", ".join(map(pod_name, [*plan["victims"], *plan.get("preempted", ())])) or "-",
         )
         for pod in pods
         if (plan := pod.get("plan"))

@@ -127,6 +127,8 @@ def _affinity_reason(
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
     if candidate.id in problem.unsettled:
         return Cause.TAINTED_LATELY()
-    if candidate.id in problem.closed and (plan := state.plans.by_device.get(candidate.id)) is not None:
-        return Cause.KEPT_OUT(values=f"pod {'/'.join(plan.waiter.key)} waits for it")
+    if candidate.id in problem.closed:
+        plan = state.plans.by_device.get(candidate.id)
+        waits = f"pod {'/'.join(plan.waiter.key)} waits for it" if plan else "a pod waits for its counters"
+        return Cause.KEPT_OUT(values=waits)
     return None

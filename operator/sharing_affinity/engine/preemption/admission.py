@@ -5,41 +5,43 @@
 3. Members of a PodGroup, and claims that only join locks, have none.
 4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
    pod displaces the closings for pods of its namespace that are behind it.
-5. Pods are evicted at most once for a pod. After that, it can only close.
-6. A device rests after a plan has failed there, twice as long each time.
+5. Nobody is evicted for a pod that gets a device in a moment anyway.
+6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
+   it can only close.
 """
 
 from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import Final, TypeVar
+from collections.abc import Callable, Iterable, Iterator
+from typing import Final, NamedTuple, TypeVar
 
-from sharing_affinity.allocator import Solution
-from sharing_affinity.api import KeyMap, Pod
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api import Pod
 from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
-from sharing_affinity.engine.preemption.holders import Allowance
+from sharing_affinity.engine.preemption.holders import Allowance, has_evicted
+from sharing_affinity.engine.preemption.outcome import can_follow, note
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.plans import Plan, rank
-from sharing_affinity.engine.types import Changes, LockPreemption, PodKey
+from sharing_affinity.engine.state.plans import Plan, device_names, rank
+from sharing_affinity.engine.state.rests import Rests
+from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey, Reason, Unplaced
 from sharing_affinity.locks import DeviceId
 
 T = TypeVar("T")
-_LONGEST_REST: Final = 16
-"""The longest rest of a device, as a multiple of the first."""
+OUTRANKED: Final = "a pod of higher priority has taken the place"
 
 
-def shared_locks(solution: Solution) -> frozenset[tuple[str, KeyMap]]:
-    return frozenset(
-        (c.candidate.id[0], c.keys) for claim in solution.results for c in claim if c.share and c.keys
-    )
+class _Proposal(NamedTuple):
+    """A plan, and those that have to end for it."""
+
+    plan: Plan
+    replaced: tuple[Plan, ...]
 
 
 class Admission:
@@ -47,8 +49,8 @@ class Admission:
         self._state, self._placer, self._plans = state, placer, state.plans
         self._queued: set[PodKey] = set()
         self._order: list[tuple[int, str, PodKey]] = []
-        self._rests: dict[tuple[DeviceId, bool], tuple[float, int]] = {}
-        """By device and whether the plan evicted: the end of the rest, and its multiple."""
+        self._rests = Rests(state.options.reopen_after)
+        """By device, and by whether the plan evicted."""
         self._passed_over: set[PodKey] = set()
         self._endings = 0
         """The pods that got no plan, and `Plans.endings` when they were last offered."""
@@ -68,20 +70,20 @@ class Admission:
 
     def rest(self, plan: Plan, now: float, *, evicting: bool) -> None:
         """Leave the devices of a failed plan alone for a while."""
-        first = self._state.options.reopen_after
-        self._rests = {k: rest for k, rest in self._rests.items() if now < rest[0] + first * _LONGEST_REST}
         for device in plan.content.devices:
-            times = min(2 * self._rests.get((device, evicting), (0.0, 0))[1] or 1, _LONGEST_REST)
-            self._rests[device, evicting] = (now + first * times, times)
+            self._rests.begin((device, evicting), now)
 
-    def next_rest_end(self, now: float) -> float | None:
-        return min((until for until, _ in self._rests.values() if until > now), default=None)
+    def next_rest_end(self, pod: Pod, now: float) -> float | None:
+        ends = (self._rests.next_end(now), self._plans.rests.until(pod.meta.uid))
+        return min((end for end in ends if end is not None and end > now), default=None)
 
-    def may_evict(self, pod: Pod) -> bool:
+    def may_evict(self, pod: Pod, now: float) -> bool:
+        """Whether a round of evictions may begin for a pod, if the mode allows it."""
         state = self._state
         return (
             pod.preempts
-            and pod.meta.uid not in self._plans.evicted
+            and not self._plans.evicts_for(pod)
+            and now >= self._plans.rests.until(pod.meta.uid)
             and state.usage.has_below(pod.priority)
             and "PodDisruptionBudget" not in state.storage.unseen
         )
@@ -103,17 +105,14 @@ class Admission:
             return Changes()
         place = heapq.heappop(self._order)
         try:
-            changes = self.attempt(place[2], now, self._plan)
+            proposal = self.attempt(place[2], now, self._plan)
         except NotReady:
             if self._state.extractions.busy or self._state.device_index.busy or self._state.pool_cache.stale:
                 heapq.heappush(self._order, place)
                 return None
-            changes = None  # its claim has a lost write, and the pod is offered again after that
+            proposal = None  # its claim has a lost write, and the pod is offered again after that
         self._queued.discard(place[2])
-        # Without other plans, none can be in the way.
-        if changes is not None and self._plans.by_pod and place[2] not in self._plans.by_pod:
-            self._passed_over.add(place[2])
-        return changes or Changes()
+        return self._begin(proposal, now) if proposal is not None else Changes()
 
     def _offer_again(self) -> None:
         """A plan has ended. It may have had the device or the share that another pod needs."""
@@ -122,66 +121,90 @@ class Admission:
         for pod in waiting:
             self.offer(pod)
 
-    def _planner(self, attempt: Attempt, nodes: int) -> Planner:
+    def planner(self, attempt: Attempt, nodes: int) -> Planner:
         def rests(device: DeviceId, evicting: bool) -> bool:
-            return attempt.now < self._rests.get((device, evicting), (0.0, 0))[0]
+            return attempt.now < self._rests.until((device, evicting))
 
         return Planner(attempt, rests, self._offset, nodes)
 
-    def _plan(self, attempt: Attempt) -> Changes:
+    def _plan(self, attempt: Attempt) -> _Proposal | None:
+        pod, now, plans = attempt.pod, attempt.now, self._plans
+        own, option = plans.by_pod.get(pod.key), self._option(attempt)
+        if option is None or (displaced := self.displaced(pod, option.devices)) is None:
+            if plans.by_pod and own is None:  # without other plans, none can be in the way
+                self._passed_over.add(pod.key)
+            return None
+        victims = tuple(victim.meta.uid for victim in option.victims)
+        evicted = not victims and pod.meta.uid in plans.evicted
+        content = StoredPlan(plans.start_of(pod, now), option.node, option.devices, victims, evicted)
+        rivals = filter(None, (own, *map(plans.by_device.get, option.devices), *displaced))
+        return _Proposal(note(Plan(pod, content, now), attempt, option.outcome), tuple(dict.fromkeys(rivals)))
+
+    def _option(self, attempt: Attempt) -> Option | None:
         state, pod, now = self._state, attempt.pod, attempt.now
         own = self._plans.by_pod.get(pod.key)
-        evicts = state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod)
-        if (own is not None and not evicts) or _only_joins(attempt):
-            return Changes()
-        planner, like = self._planner(attempt, NODES), likeness(state, pod.key)
-        ahead = list(self._serving(attempt, planner, like))
+        evicts = state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod, now)
+        if (own is not None and not evicts) or not may_close(attempt):
+            return None
+        planner = self.planner(attempt, NODES)
+        ahead = list(self._serving(attempt, planner))
         if (
             (ahead and not evicts)
             or any(plan.content.victims for plan in ahead)
             or not self._has_share(attempt)
         ):
-            return Changes()
+            return None
         self._offset += NODES
-        option = planner.to_evict(Allowance(state, own)) if evicts else None
-        if (own is not None or ahead) and (option is None or not option.victims):
-            return Changes()
-        option = option or planner.to_close()
-        displaced = None if option is None else self.displaced(pod, option.devices)
-        if option is None or displaced is None:
-            return Changes()
-        rivals = filter(None, (own, *map(self._plans.by_device.get, option.devices)))
-        return self._begin(pod, option, like, dict.fromkeys((*rivals, *displaced)), now)
+        option = planner.to_evict(Allowance.beside_plans(state, own)) if evicts else None
+        if option is not None and option.victims:
+            return None if self._is_served_soon(pod, now) else option
+        return None if own is not None or ahead else option or planner.to_close()
 
-    def _begin(
-        self, pod: Pod, option: Option, like: Hashable, replaced: Iterable[Plan], now: float
-    ) -> Changes:
-        plans, changes = self._plans, Changes()
-        victims = tuple(victim.meta.uid for victim in option.victims)
-        since, evicted = plans.start_of(pod, now), pod.meta.uid in plans.evicted
-        self.closings += sum(device not in plans.by_device for device in option.devices)
-        for plan in replaced:
-            changes |= self.end(plan)
-        content = StoredPlan(since, option.node, option.devices, victims, evicted)
-        self._state.pending.put(pod)  # its answer has changed
-        return changes | plans.begin(Plan(pod, content, now, like=like, locks=shared_locks(option.solution)))
+    def _is_served_soon(self, pod: Pod, now: float) -> bool:
+        """Whether a device only waits to settle, or was freed since the pod's turn. Raises `NotReady`."""
+        decision = self._placer.decide(pod.key, self._state.soon(now), lambda: "", 0)
+        if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
+            raise NotReady(())
+        return not isinstance(decision, Unplaced)
 
-    def end(self, plan: Plan) -> Changes:
-        """End a plan. Its waiter gets a new answer, and perhaps another plan."""
-        if plan.waiter.key in self._state.pending:
-            self._state.pending.put(plan.waiter)
+    def _begin(self, proposal: _Proposal, now: float) -> Changes:
+        plan, changes = proposal.plan, Changes()
+        self.closings += sum(device not in self._plans.by_device for device in plan.content.devices)
+        for rival in proposal.replaced:
+            changes |= self.end(rival, now, OUTRANKED)
+        self._state.pending.put(plan.waiter)  # its answer has changed
+        return changes | self._plans.begin(plan)
+
+    def end(self, plan: Plan, now: float, why: str, reason: NoticeReason | None = None) -> Changes:
+        """End a plan. Its waiter gets a new answer, and perhaps another plan. It gets an Event if there is a
+        ``reason``, or if pods were evicted in vain."""
+        state, pod = self._state, plan.waiter
+        if has_evicted(state, plan):
+            why += f"; the pod may evict again in {self._plans.rest(pod, now):.0f} s"
+            reason = reason or NoticeReason.REOPENED
+        if reason is not None and not state.is_served(pod):
+            message = f"{device_names(plan)} opened again: {why}"
+            state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+        if pod.key in state.pending:
+            state.pending.put(pod)
         return self._plans.end(plan)
 
-    def _serving(self, attempt: Attempt, planner: Planner, like: Hashable) -> Iterator[Plan]:
+    def _serving(self, attempt: Attempt, planner: Planner) -> Iterator[Plan]:
         """The plans of other pods that serve this one as well."""
         pod, state = attempt.pod, self._state
+        like = likeness(state, pod.key)
         for plan in self._plans.by_pod.values():
+            if plan.waiter.key == pod.key:
+                continue
             # A new leader may plan before it has checked the stored plans.
-            if plan.waiter.key != pod.key and like == (plan.like or likeness(state, plan.waiter.key)):
+            if like == (plan.like or likeness(state, plan.waiter.key)):
                 yield plan
-            elif plan.locks and plan.locks >= planner.locks and rank(plan.waiter) < rank(pod):
-                node = state.nodes.get(plan.content.node)
-                if node and attempt.fixed(node) is None:
+            elif plan.locks and plan.locks >= planner.locks and (node := state.nodes.get(plan.content.node)):
+                if rank(plan.waiter) < rank(pod):
+                    follows = attempt.fixed(node) is None
+                else:  # it may get the device first, so both have to fit
+                    follows = bool(plan.content.victims) and can_follow(attempt, node, plan)
+                if follows:
                     yield plan
 
     def _has_share(self, attempt: Attempt) -> bool:
@@ -218,25 +241,7 @@ class Admission:
                 excess -= len(plan.content.devices)
         return ended
 
-    def advice(self, attempt: Attempt) -> Finding | None:
-        """Say which setting would help a pod, or what keeps it from closing a device."""
-        pod, mode = attempt.pod, self._state.options.lock_preemption
-        planner = self._planner(attempt, 1)  # any plan shows that the setting would help
-        closing = None if pod.group or pod.node_name or _only_joins(attempt) else planner.to_close()
-        if closing is None:
-            return None
-        if pod.key not in self._plans.by_pod and self.displaced(pod, closing.devices) is None:
-            return Cause.SHARE_CLOSED()
-        if mode != LockPreemption.EVICT and self.may_evict(pod):
-            evicting = planner.to_evict(Allowance(self._state, None))
-            if evicting is not None and evicting.victims:
-                return Cause.COULD_EVICT(device=_first(evicting), victims=len(evicting.victims))
-        return Cause.COULD_CLOSE(device=_first(closing)) if mode == LockPreemption.OFF else None
 
-
-def _only_joins(attempt: Attempt) -> bool:
-    return any(claim.only_joins for claim in attempt.pod_claims.ours)
-
-
-def _first(option: Option) -> str:
-    return "/".join(option.devices[0][1:])
+def may_close(attempt: Attempt) -> bool:
+    pod = attempt.pod
+    return not (pod.group or pod.node_name or any(claim.only_joins for claim in attempt.pod_claims.ours))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
+from itertools import chain
 from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Pod
@@ -68,6 +69,11 @@ def live_victims(state: ClusterState, plan: Plan) -> list[Pod]:
     )
 
 
+def has_evicted(state: ClusterState, plan: Plan) -> bool:
+    """Whether a plan has cost something."""
+    return len(live_victims(state, plan)) < len(plan.content.victims)
+
+
 def claims_of(state: ClusterState, pods: Iterable[Pod]) -> Iterator[str]:
     """The UIDs of the claims that only these pods use."""
     keys = {pod.key for pod in pods}
@@ -79,21 +85,28 @@ def claims_of(state: ClusterState, pods: Iterable[Pod]) -> Iterator[str]:
 
 
 class Allowance:
-    """The evictions that PodDisruptionBudgets allow, beside those that other plans are about to make."""
+    """The evictions that PodDisruptionBudgets allow, beside the ``promised`` ones."""
 
-    def __init__(self, state: ClusterState, own: Plan | None) -> None:
+    def __init__(self, state: ClusterState, promised: Iterable[Pod] = ()) -> None:
         self._budgets = state.surroundings.budgets
+        self._promised = self._count(promised)
+
+    @classmethod
+    def beside_plans(cls, state: ClusterState, own: Plan | None) -> Allowance:
+        """Other plans have their victims first."""
         others = (plan for plan in state.plans.by_pod.values() if plan is not own and plan.content.victims)
-        self._promised = self._count(pod for plan in others for pod in live_victims(state, plan))
+        return cls(state, (pod for plan in others for pod in live_victims(state, plan)))
 
     def of(self, pod: Pod) -> list[DisruptionBudget]:
-        return self._budgets.guarding(pod)
+        """The budgets that the Eviction API asks. It asks none for a pod that has not started."""
+        found = self._budgets.guarding(pod) if pod.phase != "Pending" else []
+        return found if pod.ready or len(found) > 1 else [b for b in found if b.guards_unready]
 
-    def covers(self, victims: Collection[Pod]) -> bool:
-        """Whether all of them can be evicted. The Eviction API refuses every pod with two budgets."""
-        if any(len(self.of(pod)) > 1 for pod in victims):
-            return False
-        return all(count + self._promised[b] <= b.allowed for b, count in self._count(victims).items())
+    def obstacle(self, victims: Collection[Pod]) -> DisruptionBudget | None:
+        """A budget that does not let all of them be evicted. The Eviction API refuses every pod with two."""
+        doubled = (budgets[0] for budgets in map(self.of, victims) if len(budgets) > 1)
+        exceeded = (b for b, count in self._count(victims).items() if count + self._promised[b] > b.allowed)
+        return next(chain(doubled, exceeded), None)
 
     def _count(self, pods: Iterable[Pod]) -> Counter[DisruptionBudget]:
         return Counter(b for pod in pods for b in self.of(pod) if pod.meta.name not in b.disrupted)

@@ -4,6 +4,8 @@ Every candidate is played out (:mod:`outcome`), so the pod fits once the holders
 
 * To close: the devices that will be free soonest. Holders that end by themselves count less than servers.
 * To evict: the victims with the least harm, ranked as kube-scheduler ranks them. Budgets are never exceeded.
+
+The pods that kube-scheduler then preempts for CPU or memory count as victims of both kinds of plan.
 """
 
 from __future__ import annotations
@@ -13,26 +15,27 @@ from itertools import chain, combinations, islice
 from math import comb
 from typing import Final, NamedTuple
 
-from sharing_affinity.allocator import Solution
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.preemption.holders import Allowance, Holder, holders_of
-from sharing_affinity.engine.preemption.outcome import carried_out, devices_of, without
-from sharing_affinity.engine.state.plans import Plan
+from sharing_affinity.engine.preemption.outcome import Outcome, carried_out, devices_of, without
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
-from sharing_affinity.nodes.preemption import ranked, victims_of
+from sharing_affinity.nodes.preemption import Victims, ranked, victims_of
 
 NODES: Final = 200
 """Nodes to compare, once a plan is found. kube-scheduler compares a hundred."""
 SEARCHES: Final = 2000
-"""Device searches after which the best plan so far wins."""
+"""Device searches after which the best plan so far wins. On a full node, each counts as `_FULL` searches."""
+_FULL: Final = 5
 _SETS: Final = 256
 """Combinations of devices, or of victims, to try. Up to eight, that is all of them."""
+
+_NOBODY: Final = Victims()
 
 Cost = tuple[float, ...]
 
@@ -43,7 +46,7 @@ class Option(NamedTuple):
     cost: Cost
     node: str
     devices: tuple[DeviceId, ...]
-    solution: Solution
+    outcome: Outcome
     victims: tuple[Pod, ...]
 
 
@@ -56,42 +59,50 @@ class Planner:
     ) -> None:
         self._attempt, self._state, self._pod = attempt.again(self._is_taken), attempt.state, attempt.pod
         self._rests, self._offset, self._compared = rests, offset, nodes
-        self._searches = 0
+        self._searches, self._evicts = 0, False
         claims = attempt.pod_claims
         keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
         self.locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
         """The drivers and keys that the pod's requests have."""
 
-    def _rival(self, device: DeviceId) -> Plan | None:
-        plan = self._state.plans.by_device.get(device)
-        return plan if plan is not None and plan.waiter.key != self._pod.key else None
-
     def _is_taken(self, device: DeviceId) -> bool:
-        """A device has one plan. Only a higher priority takes it over."""
-        return (rival := self._rival(device)) is not None and rival.waiter.priority >= self._pod.priority
+        """A device has one plan. Only a higher priority takes it over, and a closing never ends evictions."""
+        return any(
+            rival.waiter.priority >= self._pod.priority or (rival.content.victims and not self._evicts)
+            for rival in self._state.plans.rivals(self._pod, device)
+        )
 
-    def _robs(self, devices: Iterable[DeviceId]) -> bool:
-        """Whether pods were evicted from these devices for another pod, which cannot evict again."""
-        return any((rival := self._rival(device)) and rival.content.victims for device in devices)
+    def _cost(
+        self, devices: Iterable[DeviceId], victims: Iterable[Pod] = (), preempted: Victims = _NOBODY
+    ) -> Cost:
+        """It is worst to take the devices or the room for which pods were evicted already."""
+        plans = self._state.plans
+        robs = any(rival.content.victims for device in devices for rival in plans.rivals(self._pod, device))
+        robs = robs or any(map(plans.evicts_for, preempted.pods))
+        return robs, *ranked((*victims, *preempted.pods), preempted.violations).harm
 
-    def _try(self, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()) -> Solution | None:
-        self._searches += 1
-        return without(self._attempt, node, holders, victims)
+    def _try(self, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()) -> Outcome | None:
+        found = without(self._attempt, node, holders, victims)
+        self._searches += _FULL if found is not None and found.shortage else 1
+        return found
 
     def _option(
-        self, node: Node, emptied: Sequence[DeviceId], found: Solution, victims: Collection[Pod] = ()
+        self, node: Node, emptied: Sequence[DeviceId], found: Outcome, victims: Collection[Pod] = ()
     ) -> Option | None:
         """The smallest plan that a search has shown. The last of the ``emptied`` devices is spared first."""
-        uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found)}
-        solution = carried_out(self._attempt, node, devices, uids)
+        uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
+        if (outcome := carried_out(self._attempt, node, devices, uids)) is None:
+            return None
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
-            if len(devices) > 1 and (smaller := carried_out(self._attempt, node, devices - {device}, uids)):
-                devices, solution = devices - {device}, smaller
+            smaller = carried_out(self._attempt, node, devices - {device}, uids) if len(devices) > 1 else None
+            if smaller is not None and smaller.costs_no_more(outcome):
+                devices, outcome = devices - {device}, smaller
         pods = {pod.meta.uid: pod for holder in holders_of(self._state, devices) for pod in holder.pods}
         hit = ranked(pods[uid] for uid in uids if uid in pods).pods
-        if solution is None or any(self._rests(device, bool(hit)) for device in devices):
+        if any(self._rests(device, bool(hit)) for device in devices):
             return None
-        return Option((), node.name, tuple(sorted(devices)), solution, hit)
+        cost = self._cost(devices, hit, outcome.preempted)
+        return Option(cost, node.name, tuple(sorted(devices)), outcome, hit)
 
     def _best(
         self, on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None]
@@ -135,28 +146,34 @@ class Planner:
 
     def to_close(self) -> Option | None:
         """The best devices to close. Raises `Abort` and `NotReady`."""
+        self._evicts = False
         return self._best(self._close_on)
 
     def _close_on(self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost) -> Option | None:
         costs = {
-            d: (self._robs([d]), *_wait(found)) for d, found in held.items() if not self._rests(d, False)
+            d: (*self._cost([d]), *_wait(found)) for d, found in held.items() if not self._rests(d, False)
         }
         if not costs or min(costs.values()) >= bound or not self._needs_help(node):
             return None
         emptied: list[DeviceId] = []
+        best: Option | None = None
         for device in sorted(costs, key=costs.__getitem__):
             emptied.append(device)
-            solution = self._try(node, (holder for one in emptied for holder in held[one]))
-            if solution is not None and (option := self._option(node, emptied, solution)) is not None:
-                cost = (self._robs(option.devices), *_wait(holders_of(self._state, option.devices)))
-                return option._replace(cost=cost) if cost < bound else None
-        return None
+            outcome = self._try(node, (holder for one in emptied for holder in held[one]))
+            if outcome is None or (option := self._option(node, emptied, outcome)) is None:
+                continue
+            if (cost := (*option.cost, *_wait(holders_of(self._state, option.devices)))) < bound:
+                best, bound = option._replace(cost=cost), cost
+            if not option.outcome.preempted.pods:
+                break  # otherwise the holders of a further device may have the room that the pod lacks
+        return best
 
     # --- evicting ---
 
     def to_evict(self, allowance: Allowance) -> Option | None:
         """The best victims. There are none if the holders in the way are ending already. Raises `Abort` and
         `NotReady`."""
+        self._evicts = True
         return self._best(lambda node, held, bound: self._evict_on(node, held, bound, allowance))
 
     def _evict_on(
@@ -203,9 +220,6 @@ class Planner:
     def _victims(self, holders: Iterable[Holder]) -> list[Pod]:
         return list({pod.key: pod for h in holders if (pod := h.victim_for(self._pod)) is not None}.values())
 
-    def _cost(self, devices: Iterable[DeviceId], victims: Collection[Pod]) -> Cost:
-        return (self._robs(devices), *((1, *ranked(victims).harm) if victims else (0,)))
-
     def _fewest(
         self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost, allowance: Allowance
     ) -> Option | None:
@@ -214,12 +228,13 @@ class Planner:
         ending, able = [holder for holder in holders if holder.ending], self._victims(holders)
         best: Option | None = None
         for victims in self._subsets(node, ending, able, allowance):
-            if self._cost((), victims) >= bound or not allowance.covers(victims):
+            if self._cost((), victims) >= bound or allowance.obstacle(victims):
                 continue
-            solution = self._try(node, ending, victims)
-            option = solution and self._option(node, list(held), solution, victims)
-            if option and (cost := self._cost(option.devices, option.victims)) < bound:
-                best, bound = option._replace(cost=cost), cost
+            outcome = self._try(node, ending, victims)
+            if outcome is not None and self._cost((), victims, outcome.preempted) < bound:
+                option = self._option(node, list(held), outcome, victims)
+                if option is not None and option.cost < bound:
+                    best, bound = option, option.cost
             if self._searches >= SEARCHES:
                 break
         return best

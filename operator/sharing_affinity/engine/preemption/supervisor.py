@@ -1,42 +1,60 @@
 """Carries plans to their end, and finds the requests that are due.
 
+| state    | on                                                   | next     | `Ending`  |
+| -------- | ---------------------------------------------------- | -------- | --------- |
+| none     | `Admission` finds devices, or devices and victims    | closing, or evicting | |
+| closing  | evictions become possible                            | evicting |           |
+| closing  | its node or pool is away                             | paused   |           |
+| closing  | no holder has left for `reopen_after`                | none     | STALLED   |
+| evicting | a check fails after a victim has begun to end        | paused   |           |
+| evicting | a victim is still live after `eviction_deadline`     | failed   | REFUSED   |
+| evicting | victims outlast their grace period by `reopen_after` | failed   | STALLED   |
+| both     | another check fails                                  | none     | UNFIT     |
+| both     | a higher priority takes the waiter's place           | failed   | OUTRANKED |
+| paused   | a check passes                                       | as before |          |
+| paused   | `eviction_deadline` has passed                       | failed   | UNFIT     |
+| any      | the claims of the waiter are allocated               | served   |           |
+| served   | a claim loses its allocation                         | as before |          |
+| served   | no bind for `reopen_after`                           | failed   | STALLED   |
+| any      | the waiter is bound or gone (`state/plans.py`)       | none     |           |
+| failed   | at once if nobody was evicted, or else after a rest  | none     |           |
+
+Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
+stand still. The waiter of a failed plan gets an Event if pods were evicted for it, and can only close.
+
 Each request follows from the observed objects. It is repeated until the watch shows its effect, so a new
 leader continues where the last one stopped.
 
 * A plan is stored first, for one resourceVersion of its pod. So no plan replaces one that was not seen.
 * Victims are evicted only while the stored plan names them, and the waiter would fit without them.
-
-A plan ends when its waiter is bound or gone (`state/plans.py`), and for each `Ending`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import islice
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.pod_claims import likeness
-from sharing_affinity.engine.preemption.admission import Admission, shared_locks
-from sharing_affinity.engine.preemption.holders import Allowance, holders_of, live_victims
-from sharing_affinity.engine.preemption.outcome import carried_out, devices_of
+from sharing_affinity.engine.preemption.admission import OUTRANKED, Admission
+from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
+from sharing_affinity.engine.preemption.outcome import carried_out, devices_of, note
+from sharing_affinity.engine.preemption.outlook import budget_against
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.plans import Plan, device_names
+from sharing_affinity.engine.state.plans import Plan
 from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import (
     Changes,
     Ending,
     Evict,
     LockPreemption,
-    Notice,
     PlanOrder,
     PodKey,
-    Preempting,
     Review,
     StorePlan,
     Victim,
@@ -51,6 +69,7 @@ SETTLE: Final = 1.0
 _CHECKS: Final = 20
 _STORES: Final = 2
 """Limits for one review: checks, and writes that no eviction waits for. Allocations come first."""
+_UNFIT: Final = "the pod would not get enough devices there"
 
 
 class Supervisor:
@@ -74,15 +93,21 @@ class Supervisor:
             if served != plan.served:
                 plan.served, plan.progress_at, plan.check_at = served, now, 0.0
                 changes |= self._plans.opened(plan)
-            ending = self._follow_holders(plan, now) or self._overdue(plan, now)
+                plan.pause("", now)
+            outranked = self._follow_holders(plan, now)
+            if outranked and not plan.content.victims:
+                ending: Ending | None = Ending.OUTRANKED
+            else:
+                ending = self._overdue(plan, now)
             victims = live_victims(self._state, plan) if plan.stored and now >= plan.evict_at else []
-            if ending is None and not served and (victims or now >= plan.check_at) and checks < _CHECKS:
+            due = (victims or now >= plan.check_at) and checks < _CHECKS
+            if ending is None and not served and (due or outranked):
                 checks += 1
                 try:
-                    ending = self._check(plan, now)
+                    ending = self._check(plan, now, outranked=outranked)
                 except NotReady:
                     continue
-                if ending is None and victims and self._may_start(plan, victims):
+                if ending is None and victims and not plan.problem and self._may_start(plan, victims):
                     plan.evict_at = now + REPEAT
                     orders.append(self._evictions(plan, victims))
             if ending is not None:
@@ -94,11 +119,12 @@ class Supervisor:
         self._admission.closings, self._endings = 0, []
         return review, changes
 
-    def _follow_holders(self, plan: Plan, now: float) -> Ending | None:
+    def _follow_holders(self, plan: Plan, now: float) -> bool:
+        """Note the progress. Returns whether a pod of higher priority has joined."""
         state, before = self._state, plan.holders
         holds = (hold for device in plan.content.devices for hold in state.ledger.occupancy(device).holds)
         if before is not None and before.keys() == {hold.uid for hold in holds}:
-            return None
+            return False
         holders = holders_of(state, plan.content.devices)
         plan.holders = {h.claim.meta.uid: any(map(service_of, h.pods + h.leaving)) for h in holders}
         plan.grace = max([plan.grace, *(pod.grace for h in holders for pod in h.pods + h.leaving)])
@@ -111,78 +137,88 @@ class Supervisor:
         joined = [
             pod for h in holders if before is not None and h.claim.meta.uid not in before for pod in h.pods
         ]
-        outranked = not plan.served and any(pod.priority > plan.waiter.priority for pod in joined)
-        return Ending.OUTRANKED if outranked else None
+        return not plan.served and any(pod.priority > plan.waiter.priority for pod in joined)
 
     def _overdue(self, plan: Plan, now: float) -> Ending | None:
         options, since = self._state.options, plan.content.since
+        if plan.problem:
+            return None
         if plan.served or not plan.content.victims:
             return Ending.STALLED if now >= plan.progress_at + options.reopen_after else None
-        deadline = max(since, plan.restored_at) + options.eviction_deadline
+        deadline = max(since, plan.restored_at) + options.eviction_deadline + plan.paused_for
         if now >= deadline and live_victims(self._state, plan):
             return Ending.REFUSED
         return Ending.STALLED if now >= deadline + plan.grace + options.reopen_after else None
 
-    def _check(self, plan: Plan, now: float) -> Ending | None:
+    def _check(self, plan: Plan, now: float, *, outranked: bool) -> Ending | None:
         """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
         state, pod, content = self._state, plan.waiter, plan.content
         evicts = state.options.lock_preemption == LockPreemption.EVICT and pod.preempts
         if content.victims and (content.evicted or not evicts):
             return Ending.UNFIT
-        if plan.like is None and (
-            content.since > now + CHECK or self._admission.displaced(pod, content.devices) != []
-        ):
+        if plan.like is None and content.since > now + CHECK:
             return Ending.UNFIT
-        if not self._admission.attempt(pod.key, now, lambda attempt: self._fits(plan, attempt)):
+        away, told = _absence(state, plan), (plan.problem, plan.preempted)
+        problem = away or self._admission.attempt(pod.key, state.soon(now), partial(self._problem, plan))
+        plan.pause(_UNFIT if problem is None else problem, now)
+        if told != (plan.problem, plan.preempted) and pod.key in state.pending:
+            state.pending.put(pod)  # its answer has changed
+        if plan.problem and outranked:
+            return Ending.OUTRANKED
+        patient = has_evicted(state, plan) if content.victims else away and plan.like is not None
+        if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
-        plan.check_at = now + CHECK
-        if evicts and self._admission.may_evict(pod):
+        plan.check_at = now + (REPEAT if plan.problem else CHECK)
+        plan.evict_at = plan.check_at if plan.problem else plan.evict_at
+        if evicts and self._admission.may_evict(pod, now):
             self._admission.offer(pod)  # a budget may allow evictions now
         return None
 
-    def _fits(self, plan: Plan, attempt: Attempt) -> bool:
-        content = plan.content
-        node, devices, victims = self._state.nodes.get(content.node), set(content.devices), content.victims
-        if not node or attempt.pod.group or not (solution := carried_out(attempt, node, devices, victims)):
-            return False
+    def _problem(self, plan: Plan, attempt: Attempt) -> str:
+        """Why the waiter would not get its devices. Empty: it would."""
+        state, content = self._state, plan.content
+        node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
+        if plan.like is None and self._admission.displaced(attempt.pod, devices) != []:
+            return "the namespace has closed more than its share of the devices"
+        if attempt.pod.group or not (outcome := carried_out(attempt, node, devices, victims)):
+            verdict = attempt.verdicts.get(node.name)
+            return f"node {node.name} does not fit ({verdict.reason})" if verdict else _UNFIT
         # A plan that this leader did not make has to need each device that its waiter does not get.
-        doubtful = devices - devices_of(solution) if plan.like is None else ()
-        if any(carried_out(attempt, node, devices - {device}, victims) for device in doubtful):
-            return False
-        plan.like, plan.locks = likeness(self._state, attempt.pod.key), shared_locks(solution)
-        return True
+        if plan.like is None and (not victims or live_victims(state, plan)):
+            for device in devices - devices_of(outcome.solution):
+                smaller = carried_out(attempt, node, devices - {device}, victims)
+                if smaller is not None and smaller.costs_no_more(outcome):
+                    return _UNFIT
+        note(plan, attempt, outcome)
+        return ""
 
     def _may_start(self, plan: Plan, victims: list[Pod]) -> bool:
         """The first eviction needs budgets for all. Later ones only finish what has begun."""
-        return len(victims) < len(plan.content.victims) or Allowance(self._state, plan).covers(victims)
+        begun = len(victims) < len(plan.content.victims)
+        return begun or Allowance.beside_plans(self._state, plan).obstacle(victims) is None
 
     def _evictions(self, plan: Plan, victims: list[Pod]) -> Evict:
         """Pods with a budget come first. If one is refused, the others have not been evicted in vain."""
-        victims = sorted(
-            victims, key=lambda pod: (not self._state.surroundings.budgets.guarding(pod), pod.key)
-        )
+        budgets_of = Allowance(self._state).of
+        victims = sorted(victims, key=lambda pod: (not budgets_of(pod), pod.key))
         return Evict(plan.waiter.key, tuple(Victim(*pod.key, pod.meta.uid) for pod in victims))
 
     def _end(self, plan: Plan, ending: Ending, now: float) -> Changes:
-        state, pod, content = self._state, plan.waiter, plan.content
         self._endings.append(ending)
-        remaining = live_victims(state, plan)
-        if ending is Ending.REFUSED:
-            if len(remaining) == len(content.victims):
-                self._plans.evicted.discard(pod.meta.uid)
-            self._admission.rest(plan, now, evicting=True)
-            why = f"{len(remaining)} of {len(content.victims)} holders could not be evicted in time"
-            self._tell(pod, NoticeReason.EVICTION_REFUSED, f"{device_names(plan)} opened again: {why}")
         if ending in (Ending.REFUSED, Ending.STALLED) and not plan.served:
             self._admission.rest(plan, now, evicting=False)
-        if ending is Ending.STALLED and not plan.served:
-            self._tell(
-                pod, NoticeReason.REOPENED, f"{device_names(plan)} opened again: the holders do not leave"
-            )
-        return self._admission.end(plan)
-
-    def _tell(self, pod: Pod, reason: NoticeReason, message: str) -> None:
-        self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+        if ending is Ending.REFUSED:
+            self._admission.rest(plan, now, evicting=True)
+            remaining = live_victims(self._state, plan)
+            why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
+            if budget := budget_against(self._state, remaining, plan.waiter):
+                why += f", and {budget} does not allow it"
+            return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
+        if ending is Ending.STALLED:
+            return self._admission.end(plan, now, "the holders do not leave", NoticeReason.REOPENED)
+        return self._admission.end(
+            plan, now, OUTRANKED if ending is Ending.OUTRANKED else plan.problem or _UNFIT
+        )
 
     def _unstored(self) -> Iterator[tuple[Pod, StoredPlan | None]]:
         """The pods whose condition differs from their plan."""
@@ -211,19 +247,12 @@ class Supervisor:
         self._sent |= {order.pod: (order.resource_version, order.plan, now) for order in due}
         return due
 
-    def describe(self, plan: Plan) -> Preempting:
-        (since, node, devices, uids, _), waiter = plan.content, plan.waiter
-        holders = holders_of(self._state, devices)
-        others = {holder.claim.key for holder in holders} - {
-            (waiter.key[0], entry.claim) for entry in waiter.claims
-        }
-        pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
-        victims = tuple(pods[uid] for uid in uids if uid in pods)
-        return Preempting(waiter.key, node, devices, since, len(others), bool(uids), victims)
 
-    def outlook(self, plan: Plan) -> Finding:
-        """What the waiter is told."""
-        found = self.describe(plan)
-        if found.evicts:
-            return Cause.AWAITS_VICTIMS(devices=device_names(plan), victims=len(found.victims))
-        return Cause.AWAITS_HOLDERS(devices=device_names(plan), holders=found.holders)
+def _absence(state: ClusterState, plan: Plan) -> str:
+    """What a plan misses, as during the restart of a kubelet or a driver."""
+    if plan.content.node not in state.nodes:
+        return f"node {plan.content.node} is missing"
+    for driver, name, _ in plan.content.devices:
+        if (pool := state.pools.get((driver, name))) is None or not pool.usable:
+            return f"pool {name} is missing or withheld"
+    return ""

@@ -74,7 +74,8 @@ def _is_on_its_way(state: ClusterState, key: PodKey) -> bool:
 def still_waits(state: ClusterState, pod: Pod) -> bool:
     """Pods come and go between the steps of a plan."""
     exists = pod.key in state.pending and state.pods[pod.key].meta.uid == pod.meta.uid
-    return exists and pod.key not in state.usage.placements() and not state.is_served(pod)
+    has_node = pod.key in state.usage.placements() and not state.plans.evicts_for(pod)
+    return exists and not has_node and not state.is_served(pod)
 
 
 def first_waiting(state: ClusterState, pods: Iterable[Pod]) -> Pod | None:

@@ -126,7 +126,7 @@ class ClusterState:
         self.rederive_steps = self._claims.rederive_steps
 
         self.is_served = self._pods.is_served
-        self.plans = Plans(options, self.ledger, self.is_served, self.freed, self.notices)
+        self.plans = Plans(options, self.pools, self.ledger, self._pods, self.freed, self.notices)
 
         self.storage = StorageTracker(self.nodes, self.usage)
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
@@ -162,6 +162,10 @@ class ClusterState:
     @property
     def scheduler_seen(self) -> float:
         return self._pods.scheduler_seen
+
+    def soon(self, now: float) -> float:
+        """When the devices that are settling now can be used, and cool-downs are over."""
+        return now + max(self.options.cool_down, self.options.fence_settle)
 
     def claims_of(self, pod: Pod) -> list[Claim]:
         """The claims of a pod that exist, each once."""

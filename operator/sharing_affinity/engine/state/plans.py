@@ -2,10 +2,12 @@
 
 A closed device is open to:
 
-1. its waiter, pods of higher priority, and bound pods whose claim is repaired;
+1. its waiter, pods of higher priority (`Plans.yields`), and bound pods whose claim is repaired;
 2. everybody, while the claims of the waiter are allocated.
 
-If the plan evicts, that is all: any other holder would make the evictions useless. Otherwise also to:
+If the plan evicts, that is all: any other holder would make the evictions useless. For the same reason, its
+waiter counts on the node, and unused devices that draw on the same counters are closed as well. A device of a
+plan that does not evict is also open to:
 
 3. replacements for holders (:mod:`services`);
 4. older pods of the waiter's priority;
@@ -16,19 +18,26 @@ Every replica follows the plans in the conditions of pods. So a new leader has t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
 from sharing_affinity.api import KeyMap, Pod
+from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.state.pods import PodTracker
+from sharing_affinity.engine.state.rests import Rests
 from sharing_affinity.engine.state.services import Services
-from sharing_affinity.engine.types import Changes, LockPreemption, Notice, Options, PodKey
-from sharing_affinity.locks import DeviceId, Ledger
+from sharing_affinity.engine.types import Changes, LockPreemption, Notice, Options, PodKey, PoolId
+from sharing_affinity.locks import DeviceId, Hold, Ledger
+from sharing_affinity.pools import Pool
 
 NEVER: Final = float("-inf")
+FIRST_REST: Final = 60.0
+"""Seconds until a pod may evict again, unless devices open sooner."""
 
 
 def rank(pod: Pod) -> tuple[int, str, PodKey]:
@@ -49,6 +58,16 @@ class Plan:
     like: Hashable = None
     locks: frozenset[tuple[str, KeyMap]] = frozenset()
     """The drivers and keys of the devices that the waiter will share."""
+    holds: tuple[tuple[DeviceId, Hold], ...] = ()
+    """What the claims of the waiter will hold."""
+    preempted: tuple[PodKey, ...] = ()
+    shortage: Finding | None = None
+    """The pods that kube-scheduler will preempt for the waiter, and why."""
+    problem: str = ""
+    """Why the plan is paused."""
+    paused_at: float = 0.0
+    paused_for: float = 0.0
+    """When the last pause began, and the length of all before."""
     holders: Mapping[str, bool] | None = None
     """The claims at the last review, and whether each belongs to a service."""
     fewest: int = 1 << 30
@@ -60,6 +79,15 @@ class Plan:
     told: set[str] = field(default_factory=set)
     """The victims that have an Event."""
 
+    def pause(self, problem: str, now: float) -> None:
+        """Without a problem, the plan goes on."""
+        if problem and not self.problem:
+            self.paused_at = now
+        elif self.problem and not problem:
+            self.paused_for += now - self.paused_at
+            self.progress_at = min(now, self.progress_at + now - self.paused_at)
+        self.problem = problem
+
 
 class Plans:
     """Plans by waiter and by device. Methods return the changes, for refused pods and for views."""
@@ -67,41 +95,86 @@ class Plans:
     def __init__(
         self,
         options: Options,
+        pools: Mapping[PoolId, Pool],
         ledger: Ledger,
-        is_served: Callable[[Pod], bool],
+        pods: PodTracker,
         freed: Callable[[Iterable[DeviceId]], Hints],
         notices: list[Notice],
     ) -> None:
-        self._options, self._ledger, self._is_served, self._notices = options, ledger, is_served, notices
-        self._freed = freed
+        self._options, self._ledger, self._pods, self._notices = options, ledger, pods, notices
+        self._pools, self._freed = pools, freed
         self.endings = 0
         """Grows by one for each plan that ends."""
         self.enabled = options.lock_preemption != LockPreemption.OFF
         self.services = Services()
         self.by_pod: dict[PodKey, Plan] = {}
         self.by_device: dict[DeviceId, Plan] = {}
+        self._evicting_in: dict[PoolId, list[Plan]] = {}
         self._by_victim: dict[str, Plan] = {}
         self.with_condition: dict[PodKey, Pod] = {}
         self.evicted: set[str] = set()
-        """The UIDs of the pods for which pods may have been evicted."""
+        self.rests = Rests(min(FIRST_REST, options.reopen_after))
+        """The UIDs of the pods for which pods may have been evicted in vain, and their rests."""
         self._ended: dict[str, float] = {}
         """The start of the last plan that has ended, by UID. The watch may still bring it."""
 
+    def rivals(self, pod: Pod, device: DeviceId) -> list[Plan]:
+        """The plans of other pods that count on a device, or on its counters."""
+        plan = self.by_device.get(device)
+        own = plan is not None and plan.waiter.key == pod.key
+        found = [] if plan is None or own else [plan]
+        evicting = self._evicting_in.get(device[:2])
+        if evicting and not (own and self.evicts_for(pod)) and not self._ledger.occupancy(device).holds:
+            others = (one for one in evicting if one is not plan and one.waiter.key != pod.key)
+            found += (one for one in others if device in self._siblings(one))
+        return found
+
+    def _siblings(self, plan: Plan) -> Iterator[DeviceId]:
+        """The devices that draw on the same counter sets as those of a plan."""
+        for pool in filter(None, map(self._pools.get, _pools_of(plan))):
+            drawn = {
+                (*pool.id, one.name): {use.counter_set for use in one.device.counters} for one in pool.listed
+            }
+            needed = {name for device in plan.content.devices for name in drawn.get(device, ())}
+            yield from (device for device, sets in drawn.items() if sets & needed)
+
     def keeping_out(self, pod: Pod, device: DeviceId, now: float) -> Plan | None:
         """The plan that closes a device to a pod."""
-        plan = self.by_device.get(device)
-        if plan is None or pod.node_name or pod.key == plan.waiter.key or pod.priority > plan.waiter.priority:
-            return None
-        if self._is_served(plan.waiter):
-            return None
+        for plan in self.rivals(pod, device):
+            if self._keeps_out(plan, pod, device, now):
+                return plan
+        return None
+
+    def _keeps_out(self, plan: Plan, pod: Pod, device: DeviceId, now: float) -> bool:
+        if pod.node_name or self.yields(plan, pod) or self._pods.is_served(plan.waiter):
+            return False
         if plan.content.victims:
-            return plan
+            return True
         if self.services.is_replacement(pod):
-            return None
+            return False
         if pod.priority < plan.waiter.priority:
-            return plan
+            return True
         early = now < plan.content.since + self._options.close_after and self._ledger.occupancy(device).holds
-        return None if early or rank(pod) < rank(plan.waiter) else plan
+        return not early and rank(plan.waiter) < rank(pod)
+
+    def yields(self, plan: Plan, pod: Pod) -> bool:
+        """Whether a pod outranks a plan. What was evicted for one pod goes only to a pod that has come since,
+        and has no victims of its own: the others have had their chance."""
+        if pod.priority <= plan.waiter.priority or not plan.content.victims:
+            return pod.priority > plan.waiter.priority
+        return not self.evicts_for(pod) and (parse_time(pod.meta.created) or 0.0) >= plan.content.since
+
+    def evicts_for(self, pod: Pod) -> bool:
+        return (plan := self.by_pod.get(pod.key)) is not None and bool(plan.content.victims)
+
+    def is_doomed(self, pod: Pod) -> bool:
+        """Whether a pod ends anyway."""
+        return pod.meta.deleting or pod.meta.uid in self._by_victim
+
+    def rest(self, pod: Pod, now: float) -> float:
+        """Pods were evicted for a pod that still waits. Returns the seconds until it may evict again."""
+        self.evicted.add(pod.meta.uid)
+        return self.rests.begin(pod.meta.uid, now)
 
     def start_of(self, pod: Pod, now: float) -> float:
         """The start of a new plan. Conditions have whole seconds, and no two plans of a pod have the same."""
@@ -114,9 +187,11 @@ class Plans:
         self.by_pod[plan.waiter.key] = plan
         self.by_device |= dict.fromkeys(plan.content.devices, plan)
         self._by_victim |= dict.fromkeys(plan.content.victims, plan)
-        if plan.content.victims:
-            self.evicted.add(plan.waiter.meta.uid)
-        return Changes(pools=frozenset(device[:2] for device in plan.content.devices))
+        if not plan.content.victims:
+            return Changes(pools=_pools_of(plan))
+        for pool in _pools_of(plan):
+            self._evicting_in.setdefault(pool, []).append(plan)
+        return Changes(self._pods.expect(plan.waiter.key, plan.content.node), _pools_of(plan))
 
     def end(self, plan: Plan) -> Changes:
         del self.by_pod[plan.waiter.key]
@@ -125,16 +200,20 @@ class Plans:
         for victim in plan.content.victims:
             if self._by_victim.get(victim) is plan:
                 del self._by_victim[victim]
-        if plan.content.victims and not plan.evict_at and plan.restored_at == NEVER:
-            self.evicted.discard(plan.waiter.meta.uid)  # no eviction was sent
         self._ended[plan.waiter.meta.uid] = plan.content.since
         self.endings += 1
-        return self.opened(plan)
+        if not plan.content.victims:
+            return self.opened(plan)
+        for pool in _pools_of(plan):
+            self._evicting_in[pool].remove(plan)
+            if not self._evicting_in[pool]:
+                del self._evicting_in[pool]
+        return Changes(self._pods.expect(plan.waiter.key, "")) | self.opened(plan)
 
     def opened(self, plan: Plan) -> Changes:
         """The changes when a plan no longer keeps pods out. Only pods that can use its devices are woken."""
-        devices = plan.content.devices
-        return Changes(self._freed(devices), frozenset(device[:2] for device in devices))
+        siblings = self._siblings(plan) if plan.content.victims else ()
+        return Changes(self._freed((*plan.content.devices, *siblings)), _pools_of(plan))
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
         """A pod has changed. ``None``: it did not exist, or is gone."""
@@ -171,11 +250,14 @@ class Plans:
             if waits and not plan.stored and not (news and (news.victims or news.evicted)):
                 return changes
             changes = self.end(plan)
+            if waits and plan.stored and plan.content.victims:
+                self.rest(pod, now)  # somebody else has changed the condition
         if news is None:
             return changes
-        if news.victims or news.evicted:
-            self.evicted.add(uid)
-        if waits and news.devices and not any(device in self.by_device for device in news.devices):
+        resumes = waits and news.devices and not any(device in self.by_device for device in news.devices)
+        if waits and uid not in self.evicted and (news.evicted or (news.victims and not resumes)):
+            self.rest(pod, now)
+        if resumes:
             return changes | self.begin(Plan(pod, news, progress_at=now, restored_at=now, stored=True))
         self._ended[uid] = max(news.since, self._ended.get(uid, -1.0))
         return changes
@@ -187,6 +269,7 @@ class Plans:
             changes |= self.end(plan)
         self._ended.clear()
         self.evicted.clear()
+        self.rests.clear()
         pods = self.with_condition.values() if self.enabled else ()
         for pod in sorted(pods, key=lambda pod: (not (pod.plan and pod.plan.victims), rank(pod))):
             changes |= self._follow_condition(pod, now)
@@ -197,13 +280,17 @@ class Plans:
     def _tell_victim(self, pod: Pod) -> None:
         """Report from the watch, and not from the eviction: the leader that sent it may be dead."""
         plan = self._by_victim.get(pod.meta.uid)
-        if plan is None or not plan.stored or pod.meta.uid in plan.told:
+        if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.told:
             return
         plan.told.add(pod.meta.uid)
         same = plan.waiter.meta.namespace == pod.meta.namespace
         waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
         message = f"evicted to free {device_names(plan)} for {waiter}, which has a higher priority"
         self._notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))
+
+
+def _pools_of(plan: Plan) -> frozenset[PoolId]:
+    return frozenset(device[:2] for device in plan.content.devices)
 
 
 def device_names(plan: Plan) -> str:

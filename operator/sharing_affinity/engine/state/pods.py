@@ -58,6 +58,8 @@ class PodTracker:
         """Pods that may preempt, and that kube-scheduler does not try again for their allocation."""
         self.marked: dict[PodKey, None] = {}
         """Pods with a mark for waking. `pods` has them without the mark."""
+        self._expected: dict[PodKey, str] = {}
+        """The pods for which holders are evicted, with their nodes."""
 
     def apply(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
@@ -303,7 +305,17 @@ class PodTracker:
         if pod.finished:
             return self.usage.drop(pod.key)
         coming = self.pinned_node(pod) if placed else ""
-        return self.usage.assign(pod, pod.node_name or coming or pod.nominated_node)
+        node = pod.node_name or coming or pod.nominated_node or self._expected.get(pod.key, "")
+        return self.usage.assign(pod, node)
+
+    def expect(self, key: PodKey, node: str) -> Hints:
+        """Count a pod on a node as if it were nominated, or stop that. Returns the hints for its room."""
+        if node:
+            self._expected[key] = node
+        else:
+            self._expected.pop(key, None)
+        pod = self.pods.get(key)
+        return _left(pod, freed) if pod is not None and (freed := self.pin(pod)) else frozenset()
 
     def _is_coming(self, pod: Pod) -> bool:
         """Whether a claim was allocated for this pod. Pods that only share the claim may never get to the
@@ -366,6 +378,7 @@ def _same_request(before: Pod, after: Pod) -> bool:
         refusal=before.refusal,
         plan=before.plan,
         told=before.told,
+        ready=before.ready,
     )
     return before.meta.deleting == after.meta.deleting and before == same
 

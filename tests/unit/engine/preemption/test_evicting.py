@@ -6,6 +6,7 @@ import pytest
 from harness import objects as o
 from harness.preempting import Preempting, budget
 
+from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.plans import StoredPlan, storing
 from sharing_affinity.api.unseen import marker
 from sharing_affinity.engine.types import Evict, StorePlan
@@ -181,17 +182,35 @@ def test_a_new_leader_finishes_the_plan_and_evicts_no_other_device(turns):
 
 
 @pytest.mark.parametrize("restart", [False, True])
-def test_a_pod_that_loses_its_device_to_a_higher_priority_does_not_evict_again(restart):
+def test_a_pod_that_loses_its_device_to_a_higher_priority_is_told_and_evicts_again_after_a_rest(restart):
     w = Preempting("evict", *o.equipped("node-a"))
     for name in ("a", "b1", "b2"):
         w.start(name, name[0])
     w.start("waiter", "W", 10)
     assert w.start("vip", "a", 20) == ["eth1"]
+    why = "a pod of higher priority has taken the place; the pod may evict again in 60 s"
+    assert w.events[-1] == ("DeviceReopened", "waiter", f"device node-a/eth1 opened again: {why}")
     w.wait(2)
     if restart:
         w.fail_over()
-    w.wait(1000)
+    w.wait(56)
     assert w.evicted == ["a"]
+    assert w.engine.explain(WAITER, w.now).advice.cause is Cause.EVICTED_IN_VAIN
+    w.wait(16)
+    assert w.evicted == ["a", "b1", "b2"]
+
+
+def test_the_rest_grows():
+    w = Preempting("evict", *o.equipped("node-a", "eth1", "eth2", "eth3"))
+    for priority, name in enumerate("abc"):
+        w.start(name, name, priority)
+    w.start("waiter", "W", 10)
+    for name, rest in (("a", 60), ("b", 120)):
+        w.start(f"vip-{name}", name, 20)
+        w.wait(rest - 2)
+        assert w.evicted[-1] == name
+        w.wait(14)
+    assert w.evicted == ["a", "b", "c"]
 
 
 def test_a_plan_that_the_watch_brings_late_replaces_the_new_leaders_own():
@@ -209,11 +228,15 @@ def test_a_plan_that_the_watch_brings_late_replaces_the_new_leaders_own():
 
 
 @pytest.mark.parametrize(
-    ("priority", "spec", "devices"),
-    [(0, {}, ["eth1"]), (10, {"nodeSelector": {"no": "node"}}, ["eth1"]), (10, {}, ["eth1", "eth2"])],
+    ("priority", "spec", "devices", "needed"),
+    [
+        (0, {}, ["eth1"], []),
+        (10, {"nodeSelector": {"no": "node"}}, ["eth1"], []),
+        (10, {}, ["eth1", "eth2"], ["eth2"]),
+    ],
     ids=["equal priority", "no node", "more than it needs"],
 )
-def test_a_forged_plan_evicts_nobody_that_a_real_one_would_not(priority, spec, devices):
+def test_a_forged_plan_evicts_nobody_that_a_real_one_would_not(priority, spec, devices, needed):
     w = Preempting("evict", *o.equipped("node-a"))
     w.start("eth1", "A")
     w.start("eth2", "B")
@@ -222,7 +245,7 @@ def test_a_forged_plan_evicts_nobody_that_a_real_one_would_not(priority, spec, d
     status = storing(forged, "")["status"]
     w.show(o.claim("waiter", "W"), o.pod("waiter", priority=priority, status=status, **spec))
     w.wait(30)
-    assert w.evicted == []
+    assert w.evicted == needed
 
 
 @pytest.mark.parametrize("message", ["", "[]", "{", '{"version":2}', '{"version":1,"devices":[1]}'])

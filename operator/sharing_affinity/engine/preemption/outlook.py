@@ -1,0 +1,88 @@
+"""What people are told about a plan, or about the lack of one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.preemption.admission import Admission, may_close
+from sharing_affinity.engine.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.preemption.planner import Option
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.plans import Plan, device_names
+from sharing_affinity.engine.types import LockPreemption, Preempting
+
+
+def describe(state: ClusterState, plan: Plan) -> Preempting:
+    (since, node, devices, uids, _), waiter = plan.content, plan.waiter
+    holders = holders_of(state, devices)
+    others = {holder.claim.key for holder in holders} - {(waiter.key[0], one.claim) for one in waiter.claims}
+    pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
+    victims = tuple(pods[uid] for uid in uids if uid in pods)
+    return Preempting(waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted)
+
+
+def outlook(state: ClusterState, plan: Plan) -> Finding:
+    """What the waiter of a plan is told."""
+    found, devices = describe(state, plan), device_names(plan)
+    if plan.problem:
+        return Cause.PLAN_PAUSED(devices=devices, problem=plan.problem)
+    if found.evicts:
+        progress = Cause.AWAITS_VICTIMS(devices=devices, victims=len(found.victims))
+    else:
+        progress = Cause.AWAITS_HOLDERS(devices=devices, holders=found.holders)
+        if state.options.lock_preemption == LockPreemption.EVICT and plan.waiter.preempts:
+            victims = [
+                holder.victim_for(plan.waiter)
+                for holder in holders_of(state, found.devices)
+                if not holder.ending
+            ]
+            if all(victims) and (budget := budget_against(state, [*filter(None, victims)], plan.waiter)):
+                return Cause.BUDGET_IN_THE_WAY(situation=progress, budget=budget)
+    if plan.preempted:
+        return Cause.ALSO_FULL(situation=progress, victims=len(plan.preempted), problem=plan.shortage)
+    return progress
+
+
+def budget_against(state: ClusterState, victims: Collection[Pod], waiter: Pod) -> str:
+    """The budget that forbids these evictions, as the waiter's owner may know it. Empty: there is none."""
+    if (budget := Allowance(state).obstacle(victims)) is None:
+        return ""
+    own = budget.meta.namespace == waiter.meta.namespace
+    return f"PodDisruptionBudget {budget.meta.name}" if own else "a PodDisruptionBudget of another namespace"
+
+
+def advice(admission: Admission, attempt: Attempt) -> Finding | None:
+    """Say which setting would help a pod, or what keeps it from closing a device or from evicting."""
+    state, pod = attempt.state, attempt.pod
+    mode, planner = state.options.lock_preemption, admission.planner(attempt, 1)  # any plan shows enough
+    closing = planner.to_close() if may_close(attempt) else None
+    if closing and pod.key not in state.plans.by_pod and admission.displaced(pod, closing.devices) is None:
+        return Cause.SHARE_CLOSED()
+    if may_close(attempt) and admission.may_evict(pod, attempt.now):
+        if (evicting := planner.to_evict(Allowance.beside_plans(state, None))) and evicting.victims:
+            return _keeping_off(evicting) if mode != LockPreemption.EVICT else None
+        wished = planner.to_evict(_Unlimited(state)) if mode == LockPreemption.EVICT else None
+        if wished and (budget := Allowance.beside_plans(state, None).obstacle(wished.victims)):
+            name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
+            return Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
+    if pod.meta.uid in state.plans.evicted and not state.plans.evicts_for(pod):
+        return Cause.EVICTED_IN_VAIN()
+    return Cause.COULD_CLOSE(device=_first(closing)) if closing and mode == LockPreemption.OFF else None
+
+
+class _Unlimited(Allowance):
+    def of(self, pod: Pod) -> list[DisruptionBudget]:
+        return []
+
+
+def _keeping_off(option: Option) -> Finding:
+    victims = len(option.victims) + len(option.outcome.preempted.pods)
+    return Cause.COULD_EVICT(device=_first(option), victims=victims)
+
+
+def _first(option: Option) -> str:
+    return "/".join(option.devices[0][1:])

@@ -1,0 +1,175 @@
+"""Evictions serve their pod on a busy cluster, with the real kube-scheduler and Eviction API."""
+
+import pytest
+from harness.operator import eventually, running
+from harness.priorities import cluster_with_priorities, contest
+
+from e2e.api import STRATEGIC_PATCH
+
+pytestmark = pytest.mark.integration
+
+
+@pytest.fixture(scope="module")
+def installed():
+    with cluster_with_priorities() as made:
+        yield made
+
+
+@pytest.fixture
+def stage(installed):
+    with contest(installed[0]) as made:
+        yield made
+
+
+@pytest.fixture
+def operate(installed):
+    flags = ("--lock-preemption=evict", "--closed-share=1")
+    return lambda *more: running(installed[1], "--fence-settle=0", *flags, *more)
+
+
+def machine(stage, name="n1", devices=("eth1",)):
+    node = stage.node(name, allocatable={"cpu": "8"})
+    stage.nics(node, devices)
+    return node
+
+
+def ordinary(stage, app, cpu, priority=1):
+    return stage.add_pod(app, templates=(), cpu=cpu, **stage.priority(priority))
+
+
+def evicting_two_holders(stage):
+    """Both are evicted, and end when the test lets them."""
+    stage.ending = False
+    stage.add("urgent", "w", 100, cpu="4")
+    eventually("the evictions", lambda: stage.evicted == {"large", "small"})
+
+
+def test_the_waiter_takes_its_cpu_back_from_a_rival(stage, operate):
+    machine(stage)
+    with operate():
+        stage.hold("a", "large", cpu="5")
+        stage.hold("a", "small")
+        rival = ordinary(stage, "rival", "5")
+        evicting_two_holders(stage)
+        stage.delete_pod("large")
+        stage.until_bound(rival)
+        stage.told("urgent", "kube-scheduler has to preempt 1 pod(s) on the node (Insufficient cpu)")
+        stage.add("replacement", "a")
+        stage.told("replacement", "0/1 nodes")
+        stage.ending = True
+        stage.until_bound("urgent")
+        assert (stage.pods("rival"), stage.node_of("replacement")) == ([], "")
+
+
+def test_a_plan_outlasts_the_absence_of_its_pool(stage, operate):
+    machine(stage, "other")
+    with operate() as operator:
+        stage.hold("b", "vip", priority=100)
+        node = machine(stage)
+        stage.hold("a", "large", "small")
+        evicting_two_holders(stage)
+        stage.withdraw(node)
+        stage.told("urgent", f"although pool {node} is missing")
+        stage.add("replacement", "a")
+        stage.nics(node, ["eth1"])
+        stage.told("replacement", "closed for a pod")
+        stage.ending = True
+        stage.until_bound("urgent")
+        assert (operator.metric("reopenings_total", 'reason="unfit"'), stage.node_of("replacement")) == (
+            0,
+            "",
+        )
+
+
+def test_two_waiters_do_not_count_on_the_cpu_of_one_node(stage, operate):
+    stage.template("x", stage.claim_spec("x"))
+    with operate():
+        for name, priority in (("n1", 1), ("n2", 2)):
+            on = {"kubernetes.io/hostname": machine(stage, name, ("eth1", "eth2"))}
+            for subnet in "ab":
+                stage.hold(subnet, f"{name}-{subnet}", priority=priority, nodeSelector=on)
+        stage.ending = False
+        for subnet in "wx":
+            stage.add(subnet, subnet, 100, cpu="5")
+        eventually("two evictions", lambda: len(stage.evicted) == 2)
+        assert sorted(name[:2] for name in stage.evicted) == ["n1", "n2"]
+        stage.ending = True
+        stage.until_bound("w", "x")
+
+
+def test_a_pod_whose_place_is_taken_is_told_and_evicts_again(stage, operate):
+    machine(stage, devices=("eth1", "eth2"))
+    with operate("--reopen-after=3"):
+        stage.hold("a", "first")
+        stage.hold("b", "second", priority=2)
+        stage.ending = False
+        stage.add("waiter", "w", 3)
+        eventually("the eviction", lambda: stage.evicted == {"first"})
+        stage.hold("a", "vip", priority=100)
+        told = "has taken the place; the pod may evict again in 3 s"
+        eventually("the Event", lambda: told in str(stage.events("waiter", "DeviceReopened")))
+        stage.ending = True
+        stage.until_bound("waiter")
+        assert stage.evicted == {"first", "second"}
+
+
+def test_of_two_locked_and_full_nodes_the_one_with_fewer_victims_is_freed(stage, operate):
+    crowded, other = machine(stage), machine(stage, "n2")
+    for node, cpu, count in ((crowded, "1", 7), (other, "7", 1)):
+        for _ in range(count):
+            stage.resident(node, node, cpu=cpu, **stage.priority(1))
+    with operate():
+        stage.hold("a", "alone", nodeSelector={"kubernetes.io/hostname": crowded})
+        stage.hold("b", "one", "two")
+        stage.add("urgent", "w", 100, cpu="4")
+        stage.until_bound("urgent")
+        assert (stage.node_of("urgent"), stage.gone("alone")) == (other, False)
+        assert (len(stage.pods(crowded)), stage.pods(other)) == (7, [])
+
+
+def test_a_later_pod_of_higher_priority_shares_the_device_that_is_being_emptied(stage, operate):
+    machine(stage, devices=("eth1", "eth2"))
+    with operate() as operator:
+        stage.hold("a", "a")
+        stage.hold("b", "b", priority=2)
+        stage.ending = False
+        stage.add("first", "w", 3)
+        eventually("the eviction", lambda: stage.evicted == {"a"})
+        stage.add("second", "w", 100)
+        stage.told("second", "locked to other values")
+        stage.add("third", "w", 1, nodeSelector={"no": "node"})
+        stage.told("third", "0/1 nodes")
+        stage.ending = True
+        stage.until_bound("first", "second")
+        assert (stage.evicted, operator.metric("closings_total")) == ({"a"}, 1)
+
+
+def test_nobody_is_evicted_while_a_clean_device_settles(stage, operate):
+    machine(stage)
+    with operate("--fence-settle=4") as operator:
+        stage.hold("a", "holder")
+        new = machine(stage, "n2")
+        stage.add("other", "b", 1, nodeSelector={"kubernetes.io/hostname": new, "no": "node"})
+        stage.told("other", "0/2 nodes")
+        stage.add("urgent", "w", 100)
+        stage.until_bound("urgent")
+        assert (stage.node_of("urgent"), operator.metric("closings_total")) == (new, 0)
+
+
+def test_a_budget_is_named_and_keeps_a_holder_only_while_that_is_ready(stage, operate):
+    machine(stage)
+    spec = {"minAvailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow"}
+    stage.create(
+        "policy/v1", "poddisruptionbudgets", "db", spec=spec | {"selector": {"matchLabels": {"app": "db"}}}
+    )
+    with operate():
+        stage.hold("a", "db")
+        eventually("the holder to run", lambda: stage.get_pod("db")["status"]["phase"] == "Running")
+        stage.add("urgent", "w", 100)
+        stage.told("urgent", "PodDisruptionBudget db does not allow their eviction")
+        crashed = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
+        stage.cluster.request(
+            "PATCH", stage.path("pod", "db", "status"), crashed, content_type=STRATEGIC_PATCH
+        )
+        stage.until_bound("urgent")
+        eventually("the Event", lambda: stage.events("db", "EvictedFromDevice"))

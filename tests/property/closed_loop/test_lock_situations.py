@@ -1,0 +1,161 @@
+"""Situations on a busy cluster, played in the model. In each, evictions have to serve their pod."""
+
+import pytest
+from harness.closed_loop import predictions
+from harness.closed_loop.cluster import TICK, Cluster
+from harness.closed_loop.workloads import PLAIN, Ask, Machine, Want
+
+ONE_DEVICE = Machine({"eth0": 0})
+IMPORTANT = Ask("important", (Want("b"),), cpu=4, priority=1000)
+
+
+def running(*asks, machine=ONE_DEVICE, nodes=1, **options):
+    cluster = Cluster(machine, "evict", **options)
+    cluster.on_plan = predictions.of_lock_plan
+    for _ in range(nodes):
+        cluster.add_node()
+    cluster.wait(4 * TICK)
+    for ask in asks:
+        start(cluster, ask)
+    return cluster
+
+
+def start(cluster, ask, replicas=1):
+    cluster.deploy(ask, replicas)
+    cluster.run()
+
+
+def held():
+    return running(Ask("quick", (Want("a"),), cpu=5, grace=0), Ask("slow", (Want("a"),), cpu=0, grace=25))
+
+
+def outcome(cluster):
+    """The workloads that run in the end, the operator's victims, and those of kube-scheduler."""
+    cluster.come_to_rest()
+    predictions.of_evictions(cluster)
+    evicted = [entry[1] for entry in cluster.log if entry[0] == "evict"]
+    preempted = [pod for entry in cluster.log if entry[0] == "preempt" for pod in entry[2]]
+    return [
+        sorted(pod.rpartition("-")[0] for pod in pods) for pods in (cluster.scene().where, evicted, preempted)
+    ]
+
+
+def test_a_rival_of_low_priority_takes_the_freed_cpu():
+    cluster = held()
+    start(cluster, Ask("rival", cpu=5))
+    start(cluster, IMPORTANT)
+    assert outcome(cluster) == [["important"], ["quick", "slow"], ["rival"]]
+
+
+def cordon(cluster):
+    node = cluster.objects["Node", "", "node-01"]
+    cluster.show({**node, "spec": {"unschedulable": True}})
+    cluster.wait(2 * TICK)
+    cluster.show(node)
+
+
+@pytest.mark.parametrize("new_leader", [False, True])
+@pytest.mark.parametrize(
+    "absence",
+    [
+        lambda cluster: cluster.hide("node-01", 2 * TICK),
+        lambda cluster: cluster.hide("node-01", 2 * TICK, ("ResourceSlice", "Node")),
+        cordon,
+    ],
+    ids=["slice", "node", "cordon"],
+)
+def test_something_is_away_while_the_victims_end(absence, new_leader):
+    cluster = held()
+    start(cluster, IMPORTANT)
+    absence(cluster)
+    if new_leader:
+        cluster.fail_over()
+    assert outcome(cluster) == [["important"], ["quick", "slow"], []]
+
+
+def test_two_waiters_do_not_count_on_the_cpu_of_one_node():
+    cluster = running(machine=PLAIN)
+    for subnet in "abcd":
+        if subnet == "c":
+            cluster.add_node()
+        start(cluster, Ask(subnet, (Want(subnet),), priority=int(subnet in "cd"), controller=""))
+    for subnet in "ef":
+        cluster.deploy(Ask(subnet, (Want(subnet),), cpu=5, priority=1000))
+    assert outcome(cluster) == [["a", "c", "e", "f"], ["b", "d"], []]
+
+
+def test_replacements_do_not_take_the_cpu_of_the_waiter():
+    cluster = running(Ask("other", (Want("c"),), cpu=0, priority=2000), machine=PLAIN)
+    start(cluster, Ask("slow", (Want("a"),), cpu=0, grace=25))
+    start(cluster, IMPORTANT)
+    start(cluster, Ask("rival", (Want("c"),), cpu=5, priority=1000))
+    assert outcome(cluster) == [["important", "other"], ["slow"], []]
+
+
+def test_a_node_that_is_locked_and_full_is_served():
+    cluster = running(Ask("holder", (Want("a"),), cpu=0), Ask("filler", cpu=7), IMPORTANT)
+    assert outcome(cluster) == [["important"], ["holder"], ["filler"]]
+
+
+@pytest.mark.parametrize(
+    ("filler", "waiter"), [({"priority": 1000}, {}), ({}, {"preempts": False})], ids=["equal", "Never"]
+)
+def test_nobody_is_evicted_if_kube_scheduler_could_not_free_the_cpu(filler, waiter):
+    asks = Ask("holder", (Want("a"),), cpu=0), Ask("filler", cpu=7, **filler), IMPORTANT._replace(**waiter)
+    assert outcome(running(*asks)) == [["filler", "holder"], [], []]
+
+
+def test_the_victims_of_both_preemptions_choose_the_node():
+    cluster = running(Ask("alone", (Want("a"),), cpu=0))
+    start(cluster, Ask("filler", cpu=2), 4)
+    cluster.add_node()
+    start(cluster, Ask("pair", (Want("c"),), cpu=0), 2)
+    start(cluster, IMPORTANT)
+    assert outcome(cluster)[1:] == [["pair", "pair"], []]
+
+
+@pytest.mark.parametrize(("whole", "victims"), [(True, ["single"]), (False, ["gang"])])
+def test_a_gang_that_ends_as_a_whole_counts_with_all_its_pods(whole, victims):
+    cluster = running(Ask("single", cpu=7), nodes=4)
+    start(cluster, Ask("gang", (Want("b"),), cpu=7, gang=3, controller="", whole=whole), 3)
+    start(cluster, IMPORTANT)
+    assert outcome(cluster)[1:] == [[], victims]
+
+
+@pytest.mark.parametrize(("cpu", "evicted"), [(1, ["c"]), (5, ["a", "c"])], ids=["both fit", "one fits"])
+def test_a_later_pod_of_higher_priority_follows_the_first_onto_its_device(cpu, evicted):
+    cluster = running(*(Ask(name, (Want(name),), grace=25, controller="") for name in "ac"), nodes=2)
+    start(cluster, Ask("first", (Want("b"),), cpu=cpu, priority=500))
+    start(cluster, IMPORTANT)
+    runs, victims, preempted = outcome(cluster)
+    assert ({"first", "important"} <= {*runs}, victims, preempted) == (True, evicted, [])
+
+
+def test_nobody_is_evicted_while_a_clean_device_settles():
+    cluster = running(Ask("holder", (Want("a"),)), fence_settle=10.0)
+    cluster.add_node()
+    start(cluster, IMPORTANT)
+    assert cluster.waiting()
+    assert outcome(cluster) == [["holder", "important"], [], []]
+
+
+@pytest.mark.parametrize(("crashes", "runs"), [(True, "important"), (False, "holder")])
+def test_a_budget_does_not_keep_the_lock_of_a_crashing_holder(crashes, runs):
+    cluster = running(Ask("holder", (Want("a"),), spare=0, crashes=crashes), IMPORTANT)
+    assert outcome(cluster)[0] == [runs]
+
+
+def test_an_older_pod_that_never_preempts_does_not_take_what_was_evicted_for_another():
+    cluster = running(*(Ask(name, (Want(name),)) for name in "ac"), machine=PLAIN)
+    start(cluster, Ask("polite", (Want("d"),), priority=2000, preempts=False))
+    start(cluster, IMPORTANT)
+    assert outcome(cluster) == [["a", "important"], ["c"], []]
+
+
+def test_another_partition_does_not_take_the_counters_that_were_freed():
+    machine = Machine({"eth0": 0, "half": 1, "whole": 2})
+    cluster = running(
+        Ask("slow", (Want("c"),), grace=25), Ask("quick", (Want("a"),), grace=0), machine=machine
+    )
+    start(cluster, IMPORTANT._replace(wants=(Want("b", count=2),)))
+    assert outcome(cluster) == [["important"], ["quick", "slow"], []]
