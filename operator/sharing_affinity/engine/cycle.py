@@ -10,11 +10,13 @@ from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeGuard
+from itertools import chain
+from typing import Final, NamedTuple, TypeGuard
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
+from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.admission import Admission
@@ -27,6 +29,14 @@ from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, Po
 
 Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
 _PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
+
+
+class _Kin(NamedTuple):
+    """What pods need in common to share an answer while devices may be closed."""
+
+    likeness: Hashable
+    service: Hashable
+    resting: PodKey | None
 
 
 def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
@@ -46,20 +56,20 @@ class SchedulingCycle:
         if state.groups.needed(state.pods[key]):
             return self._take_for_gang(turn, now, new_uuid)
         like = likeness(state, key)
-        if state.plans.enabled:  # closed devices are open to their waiter and to replacements
-            alone = key in state.plans.by_pod or state.pods[key].meta.uid in state.plans.evicted
-            like = key if alone else (like, service_of(state.pods[key]))
+        if state.plans.enabled:  # closed devices are open to replacements, and a rest is one pod's own
+            rests = state.pods[key].meta.uid in state.plans.evicted
+            like = _Kin(like, service_of(state.pods[key]), key if rests else None)
         standing = state.pending.standing(like)
-        if standing is not None and standing.answer is not None:
+        if standing is not None and standing.answer is not None and key not in state.plans.by_pod:
             # An equal pod was refused, and no event since then could help.
             return [self._decided(turn, standing.answer, state.pending.park(key, standing, now))]
-        return [self._end(turn, decide(key, now, new_uuid), like, now)]
+        return self._end(turn, decide(key, now, new_uuid), like, now)
 
     def _take_for_gang(self, turn: Turn, now: float, new_uuid: Callable[[], str]) -> list[Decided]:
         state, pod = self._state, self._state.pods[turn.pod]
         alone = self._placer.decide(turn.pod, now, new_uuid)
         if not depends_on_gang(alone):
-            return [self._end(turn, alone, turn.pod, now)]
+            return self._end(turn, alone, turn.pod, now)
         members = state.groups.members(pod)
         # Waiting for members does not lengthen the back-off of the complete gang.
         complete = len(members.ready) >= state.groups.needed(pod)
@@ -71,14 +81,15 @@ class SchedulingCycle:
             members.refused = False
             # The pod is not in the plan if its claim was allocated for another member.
             state.pending.put(pod)
-            return [self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items()]
+            ends = (self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items())
+            return list(chain.from_iterable(ends))
         lasts = plan.refusal.reason not in _PASSING
         members.refused = complete and lasts
         parking = Parking(like, plan.refusal.hints, plan.refusal, plan.refusal.retry_at, patient=lasts)
         told = [key for one in (turn.pod, *plan.members) for key in state.pending.park(one, parking, now)]
         return [self._decided(turn, plan.refusal, told)]
 
-    def _end(self, turn: Turn, decision: Decision, like: Hashable, now: float) -> Decided:
+    def _end(self, turn: Turn, decision: Decision, like: Hashable, now: float) -> list[Decided]:
         pending, pod = self._state.pending, turn.pod
         lasting = self._state.lasting_hints(pod)
         if isinstance(decision, Placed):
@@ -95,12 +106,20 @@ class SchedulingCycle:
             if decision.finding == Cause.EARLIER_BINDS():
                 passing, shared = False, True
             hints, retry_at = decision.hints | lasting, decision.retry_at
-            if self._state.plans.enabled and _found_no_node(decision):
+            common = decision
+            if isinstance(like, _Kin) and _found_no_node(decision):
                 self._admission.offer(self._state.pods[pod])
                 rest_end = self._admission.next_rest_end(self._state.pods[pod], now)
                 retry_at = min(filter(None, (retry_at, rest_end)), default=None)
-            parking = Parking(like if shared else pod, hints, decision, retry_at, patient=not passing)
-        return self._decided(turn, decision, pending.park(pod, parking, now))
+                hints, common = hints | {plan_ended(like.likeness)}, replace(decision, outlook=None)
+            parking = Parking(like if shared else pod, hints, common, retry_at, patient=not passing)
+        told, planned = pending.park(pod, parking, now), self._state.plans.by_pod
+        # The waiter of a plan is parked with its equals, but only its own turns tell it about the plan.
+        others = [key for key in told if key not in planned]
+        if pod not in planned:
+            return [self._decided(turn, decision, others)]
+        rest = [self._decided(Turn(others[0]), parking.answer, others)] if others and parking.answer else []
+        return [self._decided(turn, decision, [pod]), *rest]
 
     def _decided(self, turn: Turn, decision: Decision, pods: Iterable[PodKey]) -> Decided:
         uids = {key: self._state.pods[key].meta.uid for key in pods}

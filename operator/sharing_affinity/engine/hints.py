@@ -97,6 +97,11 @@ def neighbours(namespace: str) -> Hint:
     return ("neighbours", namespace)
 
 
+def plan_ended(likeness: Hashable) -> Hint:
+    """The plan has ended that equal pods had together."""
+    return ("plan", likeness)
+
+
 def evaluated(extractor: Extractor, config: DeviceConfig) -> Hint:
     """A queued extractor evaluation has been made."""
     return ("evaluated", extractor, config)

@@ -198,6 +198,8 @@ class Admission:
                 continue
             # A new leader may plan before it has checked the stored plans.
             if like == (plan.like or likeness(state, plan.waiter.key)):
+                if rank(pod) < rank(plan.waiter) and plan.waiter.key in state.pending:
+                    state.pending.put(plan.waiter)  # this pod was tried for both, and may have been kept out
                 yield plan
             elif plan.locks and plan.locks >= planner.locks and (node := state.nodes.get(plan.content.node)):
                 if rank(plan.waiter) < rank(pod):

@@ -27,7 +27,7 @@ from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.hints import Hints, plan_ended
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.rests import Rests
 from sharing_affinity.engine.state.services import Services
@@ -202,13 +202,14 @@ class Plans:
                 del self._by_victim[victim]
         self._ended[plan.waiter.meta.uid] = plan.content.since
         self.endings += 1
+        changes = self.opened(plan) | Changes(frozenset({plan_ended(plan.like)}))
         if not plan.content.victims:
-            return self.opened(plan)
+            return changes
         for pool in _pools_of(plan):
             self._evicting_in[pool].remove(plan)
             if not self._evicting_in[pool]:
                 del self._evicting_in[pool]
-        return Changes(self._pods.expect(plan.waiter.key, "")) | self.opened(plan)
+        return changes | Changes(self._pods.expect(plan.waiter.key, ""))
 
     def opened(self, plan: Plan) -> Changes:
         """The changes when a plan no longer keeps pods out. Only pods that can use its devices are woken."""

@@ -251,3 +251,13 @@ def test_a_replica_joins_a_closed_device_also_before_the_one_before_it_is_bound(
         ["eth2"],
         ["eth1"],
     ]
+
+
+def test_an_equal_pod_takes_the_plan_over_when_its_waiter_is_deleted():
+    w = Preempting("close")
+    for name, subnet in (("holder", "A"), ("waiter", "B"), ("twin", "B")):
+        w.start(name, subnet)
+    assert ["has closed" in w.answers[name].message for name in ("waiter", "twin")] == [True, False]
+    w.end("waiter")
+    w.wait(2)
+    assert w.closed() == {"eth1": "twin"}

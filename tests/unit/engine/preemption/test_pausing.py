@@ -74,3 +74,20 @@ def test_a_victim_that_its_owner_deletes_is_not_told_that_it_was_evicted():
     w.change(("default", "a"), "metadata", deletionTimestamp=o.EPOCH)
     w.end("b")
     assert w.events == []
+
+
+def test_a_waiter_gets_its_settled_device_although_an_older_equal_pod_is_tried_for_both():
+    w = Preempting("evict", fence_settle=10.0)
+    w.wait(12)
+    w.start("holder", "A")
+    w.start("waiter", "B", 10)
+    w.start("older", "B", 10, age=60.0)
+    (key,) = (key for key in w.objects if key[0] == "ResourceSlice")
+    devices = w.objects[key]
+    w.gone("ResourceSlice", key[2])
+    w.end("holder")
+    w.show({**devices, "metadata": {**devices["metadata"], "uid": "again"}})
+    w.wait(2)
+    assert w.devices("waiter") == []
+    w.wait(20)
+    assert (w.devices("waiter"), w.devices("older")) == (["eth1"], ["eth1"])
