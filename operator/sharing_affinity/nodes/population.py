@@ -64,7 +64,8 @@ class Population:
     # Only for a fork. Events change the population of the cluster.
 
     def attach(self, node: Node, drivers: CSINode | None) -> None:
-        """Give a node that does not exist the CSI drivers of another."""
+        """Give a node that does not exist the CSI drivers of another, and room for any volume."""
+        self.storage.planned.add(node.name)
         if drivers is not None:
             self.storage.csi_nodes[node.name] = drivers
 

@@ -67,13 +67,14 @@ class Binding:
         inventory = self._inventory
         wanted: Counter[str] = Counter()
         offered: Counter[str] = Counter()
+        knows_capacity = "CSIStorageCapacity" not in inventory.unseen and node.name not in inventory.planned
         for claim in claims:
             name, size = claim.shape.storage_class, claim.shape.size
             storage_class = inventory.classes[name]
             if not storage_class.provisioner or not reaches(node, storage_class.topologies):
                 return Outcome(Cause.NO_VOLUME())
             driver = inventory.drivers.get(storage_class.provisioner)
-            if driver and driver.publishes_capacity and "CSIStorageCapacity" not in inventory.unseen:
+            if driver and driver.publishes_capacity and knows_capacity:
                 largest = (shelf.items[-1] for shelf in inventory.capacities.shelves(name, node))
                 free = [capacity.free for capacity in largest if capacity.largest_volume >= size]
                 if not free:

@@ -26,6 +26,8 @@ class Inventory:
             lambda capacity: (capacity.largest_volume, f"{capacity.meta.namespace}/{capacity.meta.name}")
         )
         self.supply = Supply(nodes, self.claims, users)
+        self.planned: set[str] = set()
+        """Nodes that do not exist yet. A driver publishes their storage capacity when they have started."""
         self.unseen: set[str] = set()
         """The kinds whose objects are unknown. They exclude no node, because kube-scheduler checks again."""
 
@@ -33,5 +35,5 @@ class Inventory:
         """The same objects for other nodes and pods. Its supply has no volumes yet."""
         other = copy(self)
         other.users, other.supply = users, Supply(nodes, self.claims, users)
-        other.csi_nodes = dict(self.csi_nodes)
+        other.csi_nodes, other.planned = dict(self.csi_nodes), set()
         return other
