@@ -20,6 +20,8 @@ class ObjectMeta:
     resource_version: str
     created: str = ""
     deleting: bool = False
+    deletion_time: str = ""
+    """The deletionTimestamp. For a pod it is the end of the grace period."""
     key: tuple[str, str] = field(init=False, repr=False, compare=False)
     """Namespace and name. All indexes of an object share this tuple."""
 
@@ -43,4 +45,5 @@ def read_meta(root: Reader) -> ObjectMeta:
         resource_version=meta.text("resourceVersion"),
         created=shared(meta.text("creationTimestamp")),
         deleting=meta.has("deletionTimestamp"),
+        deletion_time=meta.text("deletionTimestamp"),
     )

@@ -216,9 +216,12 @@ class Engine:
         """The pods for which devices are closed, by namespace and name."""
         return tuple(self._supervisor.describe(plan) for _, plan in sorted(self._state.plans.by_pod.items()))
 
-    def scale_up(self, now: float) -> Generator[None, None, ScaleUp]:
-        """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps."""
-        return self._node_planner.plan(now)
+    def scale_up(self, now: float, resting: frozenset[str] = frozenset()) -> Generator[None, None, ScaleUp]:
+        """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps.
+
+        The pods with the ``resting`` UIDs are left out, and so are pods that equal them.
+        """
+        return self._node_planner.plan(now, resting)
 
     def queue_revision(self) -> int:
         """A number that changes with the set of pods that found no node. Then a new plan is urgent."""
@@ -228,9 +231,9 @@ class Engine:
         """As :meth:`scale_up`, in one step."""
         return at_once(self.scale_up(now))
 
-    def fleet(self, group: str, namespace: str) -> Fleet | None:
+    def fleet(self, group: str, namespace: str, now: float = 0.0) -> Fleet | None:
         """The nodes of a node group, and its placeholders in ``namespace``. None: there is no such group."""
-        return fleet_of(self._state, group, namespace)
+        return fleet_of(self._state, group, namespace, now)
 
     def orphans(self, namespace: str) -> list[Pod]:
         """The placeholders in ``namespace`` whose node group is not known."""

@@ -40,7 +40,7 @@ class Fleet:
     """The nodes of ask pods that exist, but do not belong to the group."""
 
 
-def fleet_of(state: ClusterState, name: str, namespace: str) -> Fleet | None:
+def fleet_of(state: ClusterState, name: str, namespace: str, now: float) -> Fleet | None:
     group = state.node_groups.get(name)
     if group is None:
         return None
@@ -53,7 +53,7 @@ def fleet_of(state: ClusterState, name: str, namespace: str) -> Fleet | None:
                 asks.append(pod)
     asks.sort(key=lambda pod: (pod.meta.created, pod.key))
     nodes = {node.name: node for node in members(state, group)}
-    unused = {name: _unused(state, node) for name, node in nodes.items() if not has_holder(state, name)}
+    unused = {name: _unused(state, node) for name, node in nodes.items() if not has_holder(state, name, now)}
     strangers = frozenset(pod.node_name for pod in asks if pod.node_name in state.nodes).difference(nodes)
     return Fleet(group, nodes, unused, keeps, tuple(asks), strangers)
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.nodes import Load
@@ -30,12 +31,14 @@ def is_overhead(pod: Pod) -> bool:
     return pod.controller.startswith(("DaemonSet/", "Node/"))
 
 
-def has_holder(state: ClusterState, node: str) -> bool:
+def has_holder(state: ClusterState, node: str, now: float) -> bool:
     """Whether a pod holds a device with sharing affinity on a node. Overhead does not keep a node.
 
     A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
     """
     for pod in state.usage.load(node).pods.values():
+        if now > (parse_time(pod.meta.deletion_time) or now):
+            continue
         for claim in state.claims_of(pod) if pod.claims and not is_overhead(pod) else ():
             for device in state.ledger.devices_of(claim.meta.uid):
                 pool = state.pools.get(device[:2])

@@ -64,16 +64,16 @@ class NodePlanner:
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
 
-    def plan(self, now: float) -> Steps[ScaleUp]:
+    def plan(self, now: float, resting: frozenset[str]) -> Steps[ScaleUp]:
         state = self._state
         groups = {(name, g.meta.uid, g.generation): g for name, g in sorted(state.node_groups.items())}
         self._samples = {
             key: self._samples.get(key) or Samples(state, group) for key, group in groups.items()
         }
-        waiting = batches(state)
+        waiting = [b for b in batches(state) if resting.isdisjoint(pod.meta.uid for pod in b.pods)]
         result = ScaleUp(undecided_since=state.pending.undecided_since())
         for group in groups.values():
-            held = (n.name for n in members(state, group) if has_holder(state, n.name)) if waiting else ()
+            held = (n.name for n in members(state, group) if waiting and has_holder(state, n.name, now))
             result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held))
         if waiting or now >= self._refreshed_at + _IDLE_REFRESH:
             self._refreshed_at = now
