@@ -158,12 +158,21 @@ spec:
                   maximum: 2147483647
                 startupTimeoutSeconds:
                   description: |-
-                    How long a new node may take to get its first holder; 900 by default. Then the node is released, and
-                    the group pauses for the same time. Each further failure doubles the pause, up to 8 times this time.
+                    How long a new node may take to get its first holder; 900 by default. Then the node is released. If it
+                    has no usable device, the group pauses for the same time. Otherwise only the pods that it was meant
+                    for do. Each further failure doubles the pause, up to 8 times this time.
                   type: integer
                   format: int32
                   default: 900
                   minimum: 1
+                  maximum: 2147483647
+                priorityCutoff:
+                  description: |-
+                    Pods with a lower priority neither ask for a node nor keep one. Unset: -10 for ClusterAutoscaler, as
+                    its --expendable-pods-priority-cutoff, and no cut-off for Karpenter.
+                  type: integer
+                  format: int32
+                  minimum: -2147483648
                   maximum: 2147483647
             status:
               description: What the operator found.
@@ -190,7 +199,7 @@ spec:
                   format: int64
                   minimum: 0
                 failures:
-                  description: How often in a row a new node got no holder in time.
+                  description: How often in a row a new node brought no usable device in time.
                   type: integer
                   format: int64
                   minimum: 0

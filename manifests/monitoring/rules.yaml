@@ -233,7 +233,7 @@ spec:
           for: 1m
           labels: {severity: warning}
           annotations:
-            summary: 'Node group {{ $labels.group }} asks for no nodes, because a new node stayed unused'
+            summary: 'Node group {{ $labels.group }} asks for no nodes, because a new node brought no usable device'
             description: Check that the driver publishes matching devices on new nodes.
             runbook: docs/troubleshooting.md#sharingaffinitynodegrouppaused
             runbook_url: docs/troubleshooting.md#sharingaffinitynodegrouppaused

@@ -7,8 +7,9 @@ import itertools
 from harness import objects as o
 from harness import placeholders
 from harness.preempting import Preempting
-from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
+from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
 from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.scaling.steering import Steering
 
 POOL = {"pool": "nics"}
@@ -40,6 +41,8 @@ def finish(steps, between=lambda: None):
 
 
 class Scaling(Preempting):
+    group = "nics"
+
     def __init__(self, *raws, mode="off", scoring=True, **options):
         super().__init__(mode, o.device_class(), *raws, scoring=scoring, **options)
         self.steering, self._serial, self.writes = Steering(), itertools.count(), []
@@ -69,7 +72,7 @@ class Scaling(Preempting):
         self.remove(name)
 
     def plan(self):
-        return self.engine.scale_up_at_once(self.now)
+        return at_once(self.engine.scale_up(self.now, self.steering.rests.resting(self.now)))
 
     def wishes(self, group="nics"):
         return [need.wish for need in self.plan().groups[group].nodes]
@@ -88,31 +91,39 @@ class Scaling(Preempting):
     def kept(self):
         return {raw["spec"]["nodeName"] for raw in self.placeholders(KEEP)}
 
+    def blocked(self):
+        return {raw["spec"]["nodeName"] for raw in self.placeholders(BLOCK)}
+
+    def admit(self, pod):
+        """What admission makes of a placeholder."""
+        return pod
+
     def bind_ask(self, node):
         self.change((NAMESPACE, self.asks()[0]), "spec", nodeName=node)
 
     def round(self, plan=None):
         """Carry out the orders of one review, with a new plan unless one is given."""
-        fleet = self.engine.fleet("nics", NAMESPACE)
+        fleet = self.engine.fleet(self.group, NAMESPACE, self.now)
         orders = self.steering.review(fleet, plan or self.plan(), self.now)
         for pod in orders.delete:
             self.writes.append(("delete", pod.meta.name))
             self.gone("Pod", pod.meta.name, NAMESPACE)
         keeps = [Placeholders().keep_pod(fleet.group, node) for node in orders.keep]
+        keeps += [Placeholders().pod_on(fleet.group, node, BLOCK) for node in orders.block]
         for pod in keeps + [Placeholders().ask_pod(fleet.group, next(self._serial), w) for w in orders.ask]:
             self.writes.append(("create", pod["metadata"]["name"]))
             pod["metadata"] |= {
                 "uid": f"uid-{next(self._serial)}",
                 "creationTimestamp": format_time(self.now),
             }
-            self.show(pod)
+            self.show(self.admit(pod))
         return orders
 
     def steer(self):
         """Review until there is nothing to write. Returns the last orders."""
         for _ in range(10):
             orders = self.round()
-            if not (orders.delete or orders.keep or orders.ask):
+            if not (orders.delete or orders.keep or orders.block or orders.ask):
                 return orders
         raise AssertionError(f"the placeholders do not come to rest: {self.writes[-10:]}")
 

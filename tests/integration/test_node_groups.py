@@ -9,14 +9,15 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 import pytest
+from harness import volumes
 from harness.admission import changing_pods
 from harness.operator import ACCOUNT, MERGE, install, running
 from harness.placeholders import GROUPS, node_group, pods_of
-from harness.scaling.fleet import Fleet, allow_placeholders
+from harness.scaling.fleet import Fleet, allow_placeholders, limit_range
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, ZONE, Machine, Machines
 
 from e2e.cluster import wait_for
-from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
+from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
 
 QUICK = Machine(boot=0.2, driver=0.3)
 PLACEHOLDERS = f"/api/v1/namespaces/{NAMESPACE}/pods"
@@ -159,11 +160,10 @@ def test_a_node_without_devices_pauses_the_group_across_a_restart(fleet, restart
     fleet.until("the node to be released", lambda: not fleet.placeholders())
     restart()
 
-    fleet.until("a second trial", fleet.kept)
-    bound = list(fleet.census.bound.values())
-    _, second = (pod["metadata"] for pod in bound if pod["metadata"]["labels"][ROLE_LABEL] == ASK)
-    assert second["creationTimestamp"] >= end
+    asks(fleet, 1)
+    assert fleet.waiting(ASK)[0]["metadata"]["creationTimestamp"] >= end
     assert fleet.status()["failures"] == 1
+    assert [pod["spec"]["nodeName"] for pod in fleet.pods(BLOCK)] == [node]
 
 
 def test_kubectl_drain_needs_no_force(fleet):
@@ -217,10 +217,94 @@ def test_a_scheduling_gate_on_pause_pods_is_reported_before_the_first_node(fleet
     asks(fleet, 1)
 
 
+def refused_by_the_scheduler(fleet):
+    """Wait for one ask pod that kube-scheduler has tried, and that an autoscaler would serve."""
+    fleet.until(
+        "a refused ask pod",
+        lambda: [bool(p["status"].get("conditions")) for p in fleet.waiting(ASK)] == [True],
+    )
+
+
 @pytest.mark.parametrize(
-    ("autoscaler", "resources"), [("ClusterAutoscaler", {}), ("Karpenter", {"requests": {"cpu": "3"}})]
+    "fleet", [Machine(boot=0.2, driver=0.3, devices=1)], indirect=True, ids=["one-device"]
 )
-def test_stored_placeholders_have_the_form_that_the_autoscaler_needs(fleet, autoscaler, resources):
+def test_no_ask_pod_goes_to_a_drained_node_or_to_one_without_cpu(fleet):
+    fleet.declare(autoscaler="ClusterAutoscaler")
+    fleet.run("a")
+    (drained,) = add_nodes(fleet, 1)
+    fleet.until_served()
+    fleet.drain_device(drained)
+    refused_by_the_scheduler(fleet)
+    (full,) = add_nodes(fleet, 1)
+    fleet.until_served()
+    fleet.run_plain(2, cpu="7")
+    fleet.until_running()
+    fleet.end("a")
+    fleet.until("no placeholder", lambda: not fleet.placeholders())
+    fleet.run("b", cpu="2")
+    refused_by_the_scheduler(fleet)
+    assert {pod["spec"]["nodeName"] for pod in fleet.pods(BLOCK)} == {drained, full}
+    assert max(map(fleet.asked_on().count, (drained, full))) <= 1
+
+
+def test_mistyped_selectors_leave_the_last_place_to_an_important_pod(fleet):
+    one_full_node(fleet, maxNodes=2)
+    for subnet, typo in zip("xy", ("sdd", "ssdd"), strict=True):
+        fleet.run(subnet, nodeSelector={"disk": typo})
+    fleet.until("the limit", lambda: fleet.condition("Limited") == ("True", "MaxNodesReached"))
+    fleet.run("c", priorityClassName="system-cluster-critical")
+    fleet.until("another ask pod", lambda: ["sdd" in str(pod["spec"]) for pod in fleet.pods(ASK)] == [False])
+    add_nodes(fleet, 1)
+    fleet.until_served(3)
+
+
+def test_a_dead_node_and_expendable_pods_get_no_placeholder(fleet):
+    spare = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "spare"}}
+    fleet.cluster.apply({**spare, "value": -11})
+    dead = one_full_node(fleet, autoscaler="ClusterAutoscaler")
+    fleet.hang(dead)
+    fleet.until("the dead node to be released", lambda: not fleet.kept())
+    add_nodes(fleet, 1)
+    fleet.until_served()
+    fleet.run("cde", priorityClassName="spare")
+    fleet.end("a", "b")
+    fleet.until(
+        "two expendable holders",
+        lambda: {p["spec"]["priority"] for p in fleet.running()} == {-11} and len(fleet.waiting()) == 1,
+    )
+    fleet.until("no placeholder", lambda: not fleet.placeholders())
+
+
+@pytest.mark.parametrize(("minimum", "memory"), [({}, "0"), ({"memory": "16Mi"}, "16Mi")])
+def test_a_limit_range_costs_no_second_ask_pod(fleet, minimum, memory):
+    with limit_range(fleet.cluster, min=minimum, default={"cpu": "10m", "memory": "16Mi"}):
+        fleet.declare()
+        fleet.run("a", cpu="1")
+        refused_by_the_scheduler(fleet)
+        fleet.stays("one ask pod", lambda: fleet.asked == 1, 2)
+        (ask,) = fleet.pods(ASK)
+        assert ask["spec"]["containers"][0]["resources"]["requests"] == {"cpu": "1", "memory": memory}
+
+
+def test_a_pod_with_node_local_storage_gets_a_node_and_rests_alone_if_that_has_no_storage(fleet):
+    node, name = one_full_node(fleet), fleet.name
+    claim = volumes.claim("data", storage_class=name, metadata={"namespace": name})
+    capacity = {**volumes.capacity(node, 10, name), "metadata": {"name": name, "namespace": name}}
+    driver = volumes.csi_driver(name, storageCapacity=True)
+    fleet.cluster.apply(driver, volumes.storage_class(name, name), capacity, claim)
+    fleet.run("c", volumes=volumes.mounts("data"))
+    (new,) = add_nodes(fleet, 1)
+    fleet.until("its devices", lambda: f"{new} has devices" in fleet.report())
+    fleet.declare(startupTimeoutSeconds=5)
+    (event,) = fleet.until("the Event", lambda: fleet.site.events(reason="NewNodeNotUsed"))
+    assert new in event["note"]
+    fleet.run("def")
+    refused_by_the_scheduler(fleet)
+    assert (fleet.status()["failures"], fleet.events("NodeGroupPaused")) == (0, [])
+
+
+@pytest.mark.parametrize(("autoscaler", "cpu"), [("ClusterAutoscaler", "0"), ("Karpenter", "3")])
+def test_stored_placeholders_have_the_form_that_the_autoscaler_needs(fleet, autoscaler, cpu):
     """No test runs Cluster Autoscaler, so these are its rules."""
     # No ask pod until all pods wait: one that was made for the first of them would stay.
     node = one_full_node(fleet, autoscaler=autoscaler, maxNodes=1)
@@ -243,9 +327,9 @@ def test_stored_placeholders_have_the_form_that_the_autoscaler_needs(fleet, auto
         assert -10 <= spec["priority"] < 0  # Cluster Autoscaler ignores lower ones
         assert spec["preemptionPolicy"] == "Never"
         assert "resourceClaims" not in spec  # a group without nodes has no devices in its template
-    assert keep["spec"]["containers"][0]["resources"] == {}
+    assert keep["spec"]["containers"][0]["resources"] == {"requests": {"cpu": "0", "memory": "0"}}
     # Cluster Autoscaler also scales for the waiting pods themselves, and would count requests twice.
-    assert ask["spec"]["containers"][0]["resources"] == resources
+    assert ask["spec"]["containers"][0]["resources"]["requests"] == {"cpu": cpu, "memory": "0"}
 
     # Karpenter ignores a pod that names host names, and Cluster Autoscaler copies a node's labels into its
     # template. So only other placeholders keep an ask pod away from used nodes.

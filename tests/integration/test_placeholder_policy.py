@@ -8,7 +8,7 @@ from harness.placeholders import GROUPS, PODS, allow, node_group, pods_of, refus
 
 from e2e.api import STRATEGIC_PATCH
 from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.placeholders import GROUP_LABEL, IMAGE, NAMESPACE, Placeholders, Wish
+from sharing_affinity.api.placeholders import BLOCK, GROUP_LABEL, IMAGE, NAMESPACE, Placeholders, Wish
 from sharing_affinity.api.selectors import NodeSelector, Requirement, Term
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
@@ -57,6 +57,7 @@ def test_the_pods_of_the_operator_are_admitted(cluster, group, autoscaler):
     requests = {"cpu": 900, "memory": 2**30, "example.com/gpu": 1, "hugepages-2Mi": 2**21}
     made = Placeholders()
     pods = [made.ask_pod(view, 1, wish) for wish in (Wish(None, {}), Wish(zone, requests))]
+    pods.append(made.pod_on(view, "n" * 253, BLOCK))
     for pod in (*pods, made.keep_pod(view, "node-a"), made.keep_pod(view, "n" * 253)):
         assert refusal(cluster, PODS, pod) == ""
 

@@ -135,7 +135,7 @@ spec:
   - expression: '!object.spec.?affinity.?podAffinity.hasValue() && !variables.antiAffinity.?preferredDuringSchedulingIgnoredDuringExecution.hasValue() && variables.antiAffinity.?requiredDuringSchedulingIgnoredDuringExecution.orValue([]).all(term, !has(term.namespaces) && !has(term.namespaceSelector))'
     message: a placeholder has no pod affinity, and only a required anti-affinity within its own namespace
     reason: Forbidden
-  - expression: object.metadata.?labels[?'sharingaffinity.dev/placeholder'].orValue('') in ['keep', 'ask'] && size(object.metadata.?ownerReferences.orValue([])) == 1 && object.metadata.ownerReferences.all(owner, owner.kind == 'SharingAffinityNodeGroup' && owner.name == object.metadata.?labels[?'sharingaffinity.dev/node-group'].orValue(''))
+  - expression: object.metadata.?labels[?'sharingaffinity.dev/placeholder'].orValue('') in ['keep', 'ask', 'block'] && size(object.metadata.?ownerReferences.orValue([])) == 1 && object.metadata.ownerReferences.all(owner, owner.kind == 'SharingAffinityNodeGroup' && owner.name == object.metadata.?labels[?'sharingaffinity.dev/node-group'].orValue(''))
     message: a placeholder is owned by its SharingAffinityNodeGroup alone, and has the labels of its group and role
     reason: Forbidden
   variables:

@@ -311,11 +311,20 @@ spec:
                 x-kubernetes-validations:
                 - message: each key must be a label key, such as karpenter.sh/nodepool
                   rule: self.all(key, !format.qualifiedName().validate(key).hasValue())
+              priorityCutoff:
+                description: |-
+                  Pods with a lower priority neither ask for a node nor keep one. Unset: -10 for ClusterAutoscaler, as
+                  its --expendable-pods-priority-cutoff, and no cut-off for Karpenter.
+                format: int32
+                maximum: 2147483647
+                minimum: -2147483648
+                type: integer
               startupTimeoutSeconds:
                 default: 900
                 description: |-
-                  How long a new node may take to get its first holder; 900 by default. Then the node is released, and
-                  the group pauses for the same time. Each further failure doubles the pause, up to 8 times this time.
+                  How long a new node may take to get its first holder; 900 by default. Then the node is released. If it
+                  has no usable device, the group pauses for the same time. Otherwise only the pods that it was meant
+                  for do. Each further failure doubles the pause, up to 8 times this time.
                 format: int32
                 maximum: 2147483647
                 minimum: 1
@@ -422,7 +431,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               failures:
-                description: How often in a row a new node got no holder in time.
+                description: How often in a row a new node brought no usable device in time.
                 format: int64
                 minimum: 0
                 type: integer

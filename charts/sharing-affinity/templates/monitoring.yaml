@@ -3332,7 +3332,7 @@ spec:
         description: Check that the driver publishes matching devices on new nodes.
         runbook: docs/troubleshooting.md#sharingaffinitynodegrouppaused
         runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitynodegrouppaused" | quote }}
-        summary: Node group {{ "{{" }} $labels.group }} asks for no nodes, because a new node stayed unused
+        summary: Node group {{ "{{" }} $labels.group }} asks for no nodes, because a new node brought no usable device
       expr: max by (group) (sharing_affinity_node_group_paused) == 1
       for: 1m
       labels:

@@ -92,7 +92,7 @@ spec:
       reason: Forbidden
       message: a placeholder has no pod affinity, and only a required anti-affinity within its own namespace
     - expression: >-
-        object.metadata.?labels[?'sharingaffinity.dev/placeholder'].orValue('') in ['keep', 'ask'] &&
+        object.metadata.?labels[?'sharingaffinity.dev/placeholder'].orValue('') in ['keep', 'ask', 'block'] &&
         size(object.metadata.?ownerReferences.orValue([])) == 1 &&
         object.metadata.ownerReferences.all(owner, owner.kind == 'SharingAffinityNodeGroup' &&
         owner.name == object.metadata.?labels[?'sharingaffinity.dev/node-group'].orValue(''))

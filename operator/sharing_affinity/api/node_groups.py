@@ -13,8 +13,12 @@ from sharing_affinity.api.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.reader import Reader
 
 STARTUP_TIMEOUT: Final = 900
+_LOWEST_PRIORITY: Final = -(1 << 31)
+_EXPENDABLE_BELOW: Final = -10
+"""The default of Cluster Autoscaler's --expendable-pods-priority-cutoff."""
 _FIELDS: Final = (
     "autoscaler", "deviceClassNames", "nodeSelector", "tolerations", "maxNodes", "startupTimeoutSeconds",
+    "priorityCutoff",
 )  # fmt: skip
 
 
@@ -25,7 +29,7 @@ class Autoscaler(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """``failures`` is the number of unused nodes in a row. No node is asked for before ``until``."""
+    """A group or a pod asks for no node before ``until``. ``failures`` counts its useless nodes in a row."""
 
     failures: int = 0
     until: float = 0.0
@@ -45,6 +49,8 @@ class NodeGroup:
     startup_timeout: int = STARTUP_TIMEOUT
     pause: Pause = Pause()
     unsupported: tuple[str, ...] = ()
+    priority_cutoff: int = _LOWEST_PRIORITY
+    """Pods with a lower priority neither ask for a node nor keep one."""
 
     @property
     def name(self) -> str:
@@ -68,6 +74,7 @@ def parse_node_group(raw: object) -> NodeGroup:
         raise spec.fail("nodeSelector", "is missing")
     generation = root.obj("metadata").integer("generation")
     pause = Pause(status.integer("failures"), status.time("pausedUntil") or 0.0)
+    cutoff = _LOWEST_PRIORITY if autoscaler == Autoscaler.KARPENTER else _EXPENDABLE_BELOW
     return NodeGroup(
         meta=read_meta(root),
         generation=generation,
@@ -79,4 +86,5 @@ def parse_node_group(raw: object) -> NodeGroup:
         startup_timeout=spec.integer("startupTimeoutSeconds", STARTUP_TIMEOUT),
         pause=pause if status.integer("observedGeneration") == generation else Pause(),
         unsupported=spec.unknown(*_FIELDS),
+        priority_cutoff=spec.integer("priorityCutoff", cutoff),
     )

@@ -1,8 +1,9 @@
-"""The two kinds of pause pods through which autoscalers see locks. Neither has a claim.
+"""The three kinds of pause pods through which autoscalers see locks. None has a claim.
 
 * A **keep pod** is on each node with a holder. Its annotations stop both autoscalers from removing the node.
 * An **ask pod** stands for a missing node. It fits only on a node without another placeholder, so the
   autoscaler has to add one.
+* A **block pod** keeps ask pods off an old node that has no holder. The autoscaler may remove that node.
 
 Their node group is the controller, so they go with it, and `kubectl drain` needs no --force.
 """
@@ -24,11 +25,19 @@ PRIORITY_CLASS: Final = "sharing-affinity-placeholder"
 """Has the value -1 and never preempts. Cluster Autoscaler would ignore pods below -10."""
 GROUP_LABEL: Final = f"{names.GROUP}/node-group"
 ROLE_LABEL: Final = f"{names.GROUP}/placeholder"
+WISH_LABEL: Final = f"{names.GROUP}/wish"
+"""Has the `Wish.mark` of an ask pod. Admission may change the spec, so the spec does not tell the wish."""
 KEEP: Final = "keep"
 ASK: Final = "ask"
+BLOCK: Final = "block"
 _PROTECTION: Final = {
     "karpenter.sh/do-not-disrupt": "true",
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+}
+_NO_PROTECTION: Final = {
+    # For Karpenter, a node is empty if it costs nothing to evict its pods.
+    "controller.kubernetes.io/pod-deletion-cost": str(-(1 << 31) + 1),
+    "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
 }
 _LONGEST_NAME: Final = 253
 
@@ -39,6 +48,9 @@ class Wish(NamedTuple):
     nodes: NodeSelector | None
     requests: Amounts
 
+    def mark(self) -> str:
+        return sha256(repr((self.nodes, sorted(self.requests.items()))).encode()).hexdigest()[:16]
+
 
 @dataclass(frozen=True, slots=True)
 class Placeholders:
@@ -46,12 +58,18 @@ class Placeholders:
 
     namespace: str = NAMESPACE
     image: str = IMAGE
+    zero_requests: bool = True
+    """Whether pods state that they need no CPU and memory, so that a LimitRange gives them none."""
 
     def keep_pod(self, group: NodeGroup, node: str) -> dict[str, Any]:
-        name = f"{group.name}-{KEEP}-{node}"
+        return self.pod_on(group, node, KEEP)
+
+    def pod_on(self, group: NodeGroup, node: str, role: str) -> dict[str, Any]:
+        """A keep pod or a block pod."""
+        name = f"{group.name}-{role}-{node}"
         if len(name) > _LONGEST_NAME:
-            name = f"{group.name}-{KEEP}-{sha256(node.encode()).hexdigest()}"
-        return self._pod(group, name, KEEP, {}, nodeName=node, tolerations=[{"operator": "Exists"}])
+            name = f"{group.name}-{role}-{sha256(node.encode()).hexdigest()}"
+        return self._pod(group, name, role, {}, nodeName=node, tolerations=[{"operator": "Exists"}])
 
     def ask_pod(self, group: NodeGroup, number: int, wish: Wish) -> dict[str, Any]:
         others = {"matchExpressions": [{"key": ROLE_LABEL, "operator": "Exists"}]}
@@ -60,24 +78,26 @@ class Placeholders:
         if wish.nodes is not None:
             terms = [{"matchExpressions": list(map(_stated, term.expressions))} for term in wish.nodes.terms]
             affinity["nodeAffinity"] = _required({"nodeSelectorTerms": terms})
-        return self._pod(
+        pod = self._pod(
             group,
             ask_name(group, number),
             ASK,
-            _resources(wish.requests) if group.sizes_nodes else {},
+            wish.requests if group.sizes_nodes else {},
             nodeSelector=dict(group.node_selector),
             tolerations=list(map(_stated, group.tolerations)),
             affinity=affinity,
         )
+        pod["metadata"]["labels"][WISH_LABEL] = wish.mark()
+        return pod
 
     def _pod(
-        self, group: NodeGroup, name: str, role: str, resources: dict[str, Any], **placement: object
+        self, group: NodeGroup, name: str, role: str, requests: Amounts, **placement: object
     ) -> dict[str, Any]:
         owner = {"apiVersion": names.API_VERSION, "kind": names.NODE_GROUP_KIND, "name": group.name}
         container = {
             "name": "pause",
             "image": self.image,
-            "resources": resources,
+            "resources": _resources({"cpu": 0, "memory": 0, **requests} if self.zero_requests else requests),
             "securityContext": {
                 "allowPrivilegeEscalation": False,
                 "readOnlyRootFilesystem": True,
@@ -91,7 +111,7 @@ class Placeholders:
                 "namespace": self.namespace,
                 "name": name,
                 "labels": {GROUP_LABEL: group.name, ROLE_LABEL: role},
-                "annotations": dict(_PROTECTION),
+                "annotations": dict(_NO_PROTECTION if role == BLOCK else _PROTECTION),
                 "ownerReferences": [{**owner, "uid": group.meta.uid, "controller": True}],
             },
             "spec": {
@@ -124,8 +144,6 @@ def _stated(view: Any) -> dict[str, Any]:
 
 def _resources(requests: Amounts) -> dict[str, Any]:
     amounts = {name: f"{amount}m" if name == "cpu" else str(amount) for name, amount in requests.items()}
-    # The API server requires limits for resources that cannot be overcommitted.
-    limits = {
-        name: amount for name, amount in amounts.items() if "/" in name or name.startswith("hugepages-")
-    }
+    # The default limit of a LimitRange may be below the request, and the API server would refuse that.
+    limits = {name: amount for name, amount in amounts.items() if requests[name]}
     return {field: value for field, value in (("requests", amounts), ("limits", limits)) if value}

@@ -146,6 +146,8 @@ class GroupReason(StrEnum):
     BELOW_MAXIMUM = "BelowMaxNodes"
     REQUESTED = "NodesRequested"
     PAUSE_BEGUN = "NodeGroupPaused"
+    NODE_NOT_USED = "NewNodeNotUsed"
+    """On a pod: it rests."""
 
 
 POD_CONDITION_REASONS: Final = (
@@ -166,6 +168,7 @@ EVENT_REASONS: Final = (
     NoticeReason.REOPENED,
     GroupReason.REQUESTED,
     GroupReason.PAUSE_BEGUN,
+    GroupReason.NODE_NOT_USED,
 )
 SLICE_CONDITIONS: Final = (ACCEPTED, JOINED, EXTRACTORS_HEALTHY)
 """The operator's conditions of a SharingAffinitySlice. Others belong to the driver."""

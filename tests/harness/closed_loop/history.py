@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from random import Random
 
-from harness.closed_loop import node_promises, predictions, workloads
+from harness.closed_loop import node_promises, predictions, troubles, workloads
 from harness.closed_loop.cluster import TICK, Broken, Cluster
 
 STEPS = 10
@@ -17,7 +17,12 @@ class History:
     def __init__(self, seed):
         self.random = random = Random(seed)
         mode, most = random.choice(("off", "close", "evict", "evict")), random.choice((0, 0, 4, 12))
-        self.cluster = Cluster(workloads.draw_machine(random), mode, most)
+        machine = workloads.draw_machine(random)
+        if most:
+            autoscaler, limited = random.choice(("Karpenter", "ClusterAutoscaler")), random.random() < 0.3
+            self.cluster = troubles.Troubled(machine, mode, most, autoscaler=autoscaler, limit_range=limited)
+        else:
+            self.cluster = Cluster(machine, mode)
         self.cluster.on_plan = predictions.of_lock_plan
         self.broken, self._workloads = [], 0
 
@@ -37,6 +42,7 @@ class History:
         for _ in range(random.randint(1, 3)):
             cluster.add_node(random.choice(workloads.ZONES))
         events = [self._deploy] * 8 + [self._retire, self._delete, self._hide, self._lose, cluster.fail_over]
+        events += [self._add_trouble, self._add_trouble, self._drain, self._kill] * cluster.autoscaling
         for step in range(STEPS):
             random.choice(events)()
             cluster.run()
@@ -44,7 +50,9 @@ class History:
                 self._check(predictions.of_questions)
             cluster.wait(random.choice((0, 0, TICK, 3 * TICK)))
         cluster.come_to_rest()
-        self._check(predictions.of_evictions, predictions.of_drains)
+        self._check(
+            predictions.of_evictions, predictions.of_drains, *node_promises.AT_REST * cluster.autoscaling
+        )
         for _ in range(3):
             self._deploy(claims=True)
         self._check(predictions.of_commands)
@@ -78,6 +86,18 @@ class History:
         kinds = self.random.choice((["ResourceSlice"], ["ResourceSlice"], ["ResourceSlice", "Node"]))
         for node in self._one_of(self.cluster.named("Node")):
             self.cluster.hide(node, self.random.choice((1, 2)) * TICK, kinds)
+
+    def _add_trouble(self):
+        self._workloads += 1
+        self.cluster.deploy(*troubles.draw_workload(self.random, f"w{self._workloads - 1}"))
+
+    def _drain(self):
+        for node in self._one_of(self.cluster.named("Node")):
+            self.cluster.drain(node)
+
+    def _kill(self):
+        for node in self._one_of(self.cluster.named("Node")):
+            self.cluster.kill(node)
 
     def _lose(self):
         for node in self._one_of(self.cluster.named("Node")):

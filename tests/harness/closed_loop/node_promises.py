@@ -8,6 +8,73 @@ from itertools import combinations
 from harness.closed_loop.autoscaler import zones_of
 from harness.closed_loop.cluster import TICK
 from harness.closed_loop.predictions import require
+from harness.closed_loop.workloads import AGENT, ZONES
+
+
+def of_steering(cluster):
+    """Each node of the model brings devices, and the plan knows all that keeps a pod off a node."""
+    for deed, promise in (
+        ("swallow", "an ask pod ends on a new node"),
+        ("pause", "only a node without devices pauses the group"),
+        ("rest", "no pod rests that a node could serve"),
+    ):
+        found = [entry for entry in cluster.log if entry[0] == deed]
+        require(not found, promise, found)
+
+
+def of_added_nodes(cluster):
+    unused = cluster.bought.keys() & cluster.named("Node").keys() - cluster.used()
+    for node, waste in ({node: cluster.waste(node) for node in unused} | cluster.wasted).items():
+        purchase = cluster.bought[node]
+        gone = purchase.pods and not waste.waiting
+        excused = gone or node in cluster.dead | cluster.drained or _was_unforeseeable(purchase, waste)
+        require(excused, "no node is added that gets no pod, unless its pods went away", node, purchase.pods)
+    scene = cluster.scene()
+    worth = (pod for pod, ask in scene.asks.items() if ask.wants and ask.priority >= cluster.cutoff)
+    idle = cluster.kept() - {scene.where.get(pod) for pod in worth}
+    require(not idle, "only a holder keeps a node", idle)
+
+
+def _was_unforeseeable(purchase, waste):
+    """Only the first node of a kind tells what such a node has. A further zone changes where spreading pods
+    may go. A gang that has lost room to others may no longer fit within the maximum."""
+    asks = {*waste.waiting.values()}
+    if not purchase.known or not asks:
+        return not purchase.known
+    gangs = (AGENT.app, *(f"{ask.app}-" for ask in asks))
+    lost_room = any(
+        deed in ("kill", "drain") or (deed == "bind" and not what.startswith(gangs))
+        for deed, what, *_ in waste.log
+    )
+    new_zone = not waste.zones <= purchase.zones
+    return all((ask.spreads and new_zone) or (ask.gang and lost_room and waste.limited) for ask in asks)
+
+
+def of_waiting_pods(cluster):
+    """No pod waits that fits on new nodes within the maximum. A gang needs them for all of its members."""
+    scene = cluster.scene()
+    places = cluster.most - len(scene.zones)
+    for pod in cluster.waiting():
+        ask = scene.asks[pod]
+        if ask.wants and ask.priority >= cluster.cutoff:
+            pods = [other for other in cluster.waiting() if scene.asks[other] == ask] if ask.gang else [pod]
+            whole = len(pods) + sum(scene.asks[other] == ask for other in scene.where) >= ask.gang
+            require(not (whole and _fit(scene, pods, places)), "a pod that a node could serve is served", pod)
+
+
+def _fit(scene, pods, places):
+    """Whether equal pods fit on so many new nodes. Of zones without a node, only a pod can tell."""
+    if not pods or places <= 0:
+        return not pods
+    node = f"new-{places}"
+    for zone in {*scene.zones.values(), scene.asks[pods[0]].zone or ZONES[0]} & {*ZONES}:
+        for count in range(len(pods), 0, -1):
+            if filled := next(scene.with_node(node, zone).placing(pods[:count], node), None):
+                return _fit(filled, pods[count:], places - 1)
+    return False
+
+
+AT_REST = (of_steering, of_added_nodes, of_waiting_pods)
 
 
 def of_scale_up(cluster):
@@ -15,7 +82,7 @@ def of_scale_up(cluster):
     scene, needs = cluster.scene(), cluster.plan().groups["nics"]
     # Of a kind of node that the group has not had, the plan asks for one, and promises nothing.
     known = [need for need in needs.nodes if need.wish.nodes not in needs.unseen]
-    groups = [[name for _, name in need.pods] for need in known]
+    groups = [[pod.meta.name for pod in need.pods] for need in known]
     rooms = []
     for index, (need, pods) in enumerate(zip(known, groups, strict=True)):
         node, zones = f"new-{index}", zones_of(need.wish.nodes)
@@ -36,7 +103,10 @@ def of_scale_up(cluster):
 
 def _add_planned_nodes(played, needs, served):
     """kube-scheduler's scores may pack pods less tightly than a plan, and pods without claims may take room.
-    Then the next plan has the rest. Only a claim that pods share cannot move to a further node."""
+    Then the next plan has the rest, here without a maximum. Only a claim that pods share cannot move to a
+    further node."""
+    group = played.objects["SharingAffinityNodeGroup", "", "nics"]
+    played.show({**group, "spec": {**group["spec"], "maxNodes": 1000}})
     asks, before = dict(played.asks_of), set(played.ran)
     wanted = Counter(asks[pod] for pod in served if not any(want.name for want in asks[pod].wants))
     for _ in range(10):
@@ -44,8 +114,8 @@ def _add_planned_nodes(played, needs, served):
             played.add_node(zones_of(need.wish.nodes)[0])
         played.wait(6 * TICK)
         left = wanted - Counter(asks.get(pod) for pod in played.ran.keys() - before)
-        needs = played.plan().groups["nics"].nodes
-        if not any(played.asks_of[name] in left for need in needs for _, name in need.pods):
+        needs = [need for need in played.plan().groups["nics"].nodes if zones_of(need.wish.nodes)]
+        if not any(played.asks_of[pod.meta.name] in left for need in needs for pod in need.pods):
             break
     gangs = all(ask.gang for ask in left)
     require(not left, "a gang with planned nodes starts" if gangs else "pods with planned nodes run", left)

@@ -17,6 +17,8 @@ class Census:
         """Placeholders too."""
         self.created: dict[str, Json] = {}
         """All nodes that ever existed."""
+        self.seen: dict[str, Json] = {}
+        """All pods that ever existed."""
         self.evicted: dict[str, Json] = {}
         self.bound: dict[str, Json] = {}
         """All pods that ever had a node."""
@@ -30,6 +32,7 @@ class Census:
         self._keep(self.nodes, node, there, f"has the taints {taints}")
 
     def see_pod(self, pod: Json, there: bool) -> None:
+        self.seen[pod["metadata"]["uid"]] = pod
         state = f"waits with {pod['spec']['containers'][0]['resources']}"
         if node := pod["spec"].get("nodeName"):
             self.bound[pod["metadata"]["uid"]] = pod

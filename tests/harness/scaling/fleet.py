@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import time
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from e2e import local
-from e2e.cluster import Cluster
+from e2e.cluster import Cluster, wait_for
 from harness.adopted import rule
-from harness.operator import MERGE, ROOT, SUBNET, Site, eventually
+from harness.operator import MERGE, ROOT, SUBNET, Site, command, eventually
+from harness.placeholders import PODS, node_group, pods_of
 from harness.scaling.machines import POOL, Machine, Machines, Pool
-from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
+from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
 
 Json = dict[str, Any]
 
@@ -23,6 +25,26 @@ def allow_placeholders(cluster: Cluster) -> None:
     """Apply the component that turns node groups on."""
     cluster.kubectl("apply", "--server-side", "-k", str(ROOT / "manifests/components/autoscaling"))
     local.wait_usable(cluster, NAMESPACE)
+
+
+@contextmanager
+def limit_range(cluster: Cluster, **limits: Json) -> Iterator[None]:
+    """A LimitRange for the containers of placeholders. It has to have a default limit."""
+    meta = {"name": "limits", "namespace": NAMESPACE}
+    spec = {"limits": [{"type": "Container", **limits}]}
+    cluster.apply({"apiVersion": "v1", "kind": "LimitRange", "metadata": meta, "spec": spec})
+    probe, _ = pods_of({**node_group(), "metadata": {"name": "probe", "uid": "1"}}, zero_requests=False)
+
+    def in_force() -> bool:
+        stored = cluster.request("POST", f"{PODS}?dryRun=All", probe)
+        return "limits" in stored["spec"]["containers"][0]["resources"]
+
+    try:
+        wait_for("the LimitRange", in_force)
+        yield
+    finally:
+        cluster.kubectl("delete", "limitrange", meta["name"], "--namespace", NAMESPACE)
+        wait_for("the end of the LimitRange", lambda: not in_force())
 
 
 class Fleet:
@@ -120,6 +142,22 @@ class Fleet:
             "spec": {"selector": {"matchLabels": labels}, "template": template, **spec},
         }
 
+    # -- trouble ------------------------------------------------------------------------------------
+
+    def drain_device(self, node: str) -> None:
+        self.census.note(f"the test drains {node}/eth0")
+        drained = command(self.cluster.kubeconfig, "drain", "device", f"{node}/eth0", "--settle=0")
+        assert drained.returncode == 0, drained.stderr
+
+    def hang(self, node: str) -> None:
+        """A machine hangs, and Kubernetes deletes the pods that do not tolerate this."""
+        self.census.note(f"{node} hangs")
+        self._machines.hang(node)
+        for pod in self.running():
+            if pod["spec"]["nodeName"] == node:
+                path = self.site.path("pod", pod["metadata"]["name"])
+                self.cluster.request("DELETE", path, {"gracePeriodSeconds": 2})
+
     # -- what there is ------------------------------------------------------------------------------
 
     def nodes(self) -> set[str]:
@@ -148,7 +186,16 @@ class Fleet:
         return {pod["spec"]["nodeName"] for pod in self.running()}
 
     def placeholders(self) -> list[Json]:
-        return self.pods(ASK) + self.pods(KEEP)
+        return self.pods(ASK) + self.pods(KEEP) + self.pods(BLOCK)
+
+    def asked_on(self) -> list[str]:
+        """The nodes of all ask pods that were ever bound, in that order."""
+        return [pod["spec"]["nodeName"] for pod in list(self.census.bound.values()) if self._is(pod, ASK)]
+
+    @property
+    def asked(self) -> int:
+        """The number of ask pods ever created."""
+        return sum(self._is(pod, ASK) for pod in list(self.census.seen.values()))
 
     @property
     def created(self) -> int:

@@ -31,6 +31,7 @@ SIZES = {"small": 1, "large": 2}
 CPUS, SLOTS = 8, 4
 NOT_READY = {"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}
 CORDONED = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
+UNREACHABLE = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,10 +53,10 @@ class Pool:
 
 
 class Machines:
-    """Plays the nodes of all ``pools``, and the pods on them."""
+    """Plays the nodes of all ``pools``, and the pods on them. ``flags`` are those of the autoscaler."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self.cluster = cluster
+    def __init__(self, cluster: Cluster, flags: Sequence[str] = ()) -> None:
+        self.cluster, self.flags = cluster, flags
         self.pools: dict[str, Pool] = {}
         self._client = Client(Login(str(cluster.kubeconfig)))
         self._kubelets = Kubelets(self._client)
@@ -78,6 +79,17 @@ class Machines:
         """Raise an error if the machines have stopped, so that no test waits for them."""
         if self._played.done():
             raise AssertionError("the machines have stopped") from self._played.exception()
+
+    def hang(self, node: str) -> None:
+        """Let a machine stop answering. Its pods can be deleted, but never end."""
+        self._kubelets.away(node)
+        status = {"conditions": [{"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}]}
+        self.cluster.request(
+            "PATCH", f"{NODES}/{node}/status", {"status": status}, content_type=STRATEGIC_PATCH
+        )
+        self.cluster.request(
+            "PATCH", f"{NODES}/{node}", {"spec": {"taints": [UNREACHABLE]}}, content_type=MERGE_PATCH
+        )
 
     async def _play(self) -> None:
         async with self._client, self._tasks:

@@ -16,7 +16,7 @@ def test_an_ask_pod_is_read_back_as_its_wish():
     raw = Placeholders().ask_pod(GROUP, 0, wish)
     pod = parse_pod(raw)
     assert Wish(pod.node_affinity, pod.requests) == wish
-    assert set(raw["spec"]["containers"][0]["resources"]["limits"]) == {"hugepages-2Mi", "example.com/fpga"}
+    assert set(raw["spec"]["containers"][0]["resources"]["limits"]) == set(requests)
 
 
 def test_keep_pods_of_nodes_with_the_longest_names_have_valid_and_different_names():

@@ -6,7 +6,7 @@ device is too young. The planned pods of a node count in the real state only whi
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Collection, Hashable, Iterable
 from functools import partial
 
 from sharing_affinity.api import Node, Pod
@@ -17,6 +17,7 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.scaling.waiting import first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.population import Population
 
@@ -64,6 +65,12 @@ class ExistingNodes:
         self.planned.setdefault(node.name, []).append((pod, list(tentative_holds(pod_claims.ours, solution))))
         self.population.usage.assign(pod, node.name)
         return True
+
+    def withdraw(self, name: str, pods: Collection[PodKey]) -> None:
+        """Take pods off a node again."""
+        self.planned[name] = [(pod, holds) for pod, holds in self.planned[name] if pod.key not in pods]
+        for unfit in self._unfit.values():
+            unfit.discard(name)
 
 
 def _filtered_by(pod: Pod) -> Hashable:

@@ -8,33 +8,40 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, KEEP, ROLE_LABEL
+from sharing_affinity.api.placeholders import ASK, BLOCK, GROUP_LABEL, KEEP, ROLE_LABEL
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.scaling.group_nodes import (
     has_holder,
+    is_bare,
+    is_out_of_service,
     members,
     own_pools,
-    room_beside,
+    room_left,
     usable_devices,
 )
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
 class Unused(NamedTuple):
-    """A node without a holder. ``room`` is what its other pods leave."""
+    """A node without a holder. ``room`` is what its other pods leave. With only tainted devices, it neither
+    has devices nor is bare."""
 
     has_devices: bool
     room: Amounts
+    bare: bool
+    out_of_service: bool
 
 
 @dataclass(frozen=True, slots=True)
 class Fleet:
-    """``keeps`` are the keep pods by node. ``asks`` are the ask pods, bound or not, the oldest first."""
+    """``keeps`` and ``blocks`` are by node. ``asks`` are the ask pods, bound or not, the oldest first."""
 
     group: NodeGroup
+    namespace: str
     nodes: Mapping[str, Node]
     unused: Mapping[str, Unused]
     keeps: Mapping[str, Pod]
+    blocks: Mapping[str, Pod]
     asks: tuple[Pod, ...]
     strangers: frozenset[str] = frozenset()
     """The nodes of ask pods that exist, but do not belong to the group."""
@@ -44,18 +51,20 @@ def fleet_of(state: ClusterState, name: str, namespace: str, now: float) -> Flee
     group = state.node_groups.get(name)
     if group is None:
         return None
-    keeps, asks = {}, []
+    keeps, blocks, asks = {}, {}, []
     for pod in state.placeholders.values():
         if pod.meta.namespace == namespace and pod.labels[GROUP_LABEL] == name and not pod.meta.deleting:
             if pod.labels.get(ROLE_LABEL) == KEEP:
                 keeps[pod.node_name] = pod
+            elif pod.labels.get(ROLE_LABEL) == BLOCK:
+                blocks[pod.node_name] = pod
             elif pod.labels.get(ROLE_LABEL) == ASK:
                 asks.append(pod)
     asks.sort(key=lambda pod: (pod.meta.created, pod.key))
     nodes = {node.name: node for node in members(state, group)}
-    unused = {name: _unused(state, node) for name, node in nodes.items() if not has_holder(state, name, now)}
+    unused = {n: _unused(state, node) for n, node in nodes.items() if not has_holder(state, group, n, now)}
     strangers = frozenset(pod.node_name for pod in asks if pod.node_name in state.nodes).difference(nodes)
-    return Fleet(group, nodes, unused, keeps, tuple(asks), strangers)
+    return Fleet(group, namespace, nodes, unused, keeps, blocks, tuple(asks), strangers)
 
 
 def orphans(state: ClusterState, namespace: str) -> list[Pod]:
@@ -65,6 +74,5 @@ def orphans(state: ClusterState, namespace: str) -> list[Pod]:
 
 
 def _unused(state: ClusterState, node: Node) -> Unused:
-    load = state.usage.load(node.name)
-    room = room_beside(node, load.without(key for key in load.pods if key in state.placeholders))
-    return Unused(usable_devices(own_pools(state, node), shared=True) > 0, room)
+    has_devices = usable_devices(own_pools(state, node), shared=True) > 0
+    return Unused(has_devices, room_left(state, node), is_bare(state, node), is_out_of_service(state, node))

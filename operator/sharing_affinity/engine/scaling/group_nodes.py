@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, KEEP, ROLE_LABEL
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -13,6 +15,7 @@ from sharing_affinity.nodes import Load
 from sharing_affinity.pools import Pool
 
 _REMOVAL_TAINTS: Final = ("karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler")
+_UNREACHABLE: Final = "node.kubernetes.io/unreachable"
 
 
 def members(state: ClusterState, group: NodeGroup) -> list[Node]:
@@ -31,15 +34,13 @@ def is_overhead(pod: Pod) -> bool:
     return pod.controller.startswith(("DaemonSet/", "Node/"))
 
 
-def has_holder(state: ClusterState, node: str, now: float) -> bool:
-    """Whether a pod holds a device with sharing affinity on a node. Overhead does not keep a node.
+def has_holder(state: ClusterState, group: NodeGroup, node: str, now: float) -> bool:
+    """Whether a pod that is worth a node holds a device with sharing affinity there.
 
     A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
     """
     for pod in state.usage.load(node).pods.values():
-        if now > (parse_time(pod.meta.deletion_time) or now):
-            continue
-        for claim in state.claims_of(pod) if pod.claims and not is_overhead(pod) else ():
+        for claim in state.claims_of(pod) if pod.claims and _is_worth_a_node(pod, group, now) else ():
             for device in state.ledger.devices_of(claim.meta.uid):
                 pool = state.pools.get(device[:2])
                 if pool is None or pool.affinity:
@@ -47,9 +48,47 @@ def has_holder(state: ClusterState, node: str, now: float) -> bool:
     return False
 
 
+def _is_worth_a_node(pod: Pod, group: NodeGroup, now: float) -> bool:
+    """On a dead machine, a pod stays past its deletion time until the node is removed."""
+    overdue = pod.meta.deleting and now > (parse_time(pod.meta.deletion_time) or now)
+    return not (overdue or is_overhead(pod) or pod.priority < group.priority_cutoff)
+
+
+def is_bare(state: ClusterState, node: Node) -> bool:
+    """Whether a node has published no device with sharing affinity, as while it starts."""
+    return not any(pool.affinity and pool.devices for pool in own_pools(state, node))
+
+
+def is_out_of_service(state: ClusterState, node: Node) -> bool:
+    """Whether a node has started, and then has died or had a device drained."""
+    devices = [device for pool in own_pools(state, node) if pool.affinity for device in pool.devices]
+    drained = any(taint.key == CORDON.key for device in devices for taint in device.taints)
+    return drained or (bool(devices) and any(taint.key == _UNREACHABLE for taint in node.taints))
+
+
+def placeholders(state: ClusterState, group: NodeGroup, role: str) -> list[Pod]:
+    """The pods with these labels, of any namespace."""
+    own = (pod for pod in state.placeholders.values() if pod.labels[GROUP_LABEL] == group.name)
+    return [pod for pod in own if pod.labels.get(ROLE_LABEL) == role]
+
+
+def not_coming(state: ClusterState, group: NodeGroup) -> set[str]:
+    """The nodes that cannot turn out to be planned ones. A node that has come may still lack a driver."""
+    kept = {pod.node_name for pod in placeholders(state, group, KEEP)}
+    asked = min((pod.meta.created for pod in placeholders(state, group, ASK)), default=None)
+    earlier = (node for node in members(state, group) if asked is None or node.meta.created < asked)
+    return {node.name for node in earlier if node.name not in kept and not is_bare(state, node)}
+
+
 def room_beside(node: Node, load: Load) -> Amounts:
     """The resources that some pods leave on a node."""
     return {name: amount - load.amounts.get(name, 0) for name, amount in node.allocatable.items()}
+
+
+def room_left(state: ClusterState, node: Node) -> Amounts:
+    """The resources that all pods but the placeholders leave on a node."""
+    load = state.usage.load(node.name)
+    return room_beside(node, load.without(key for key in load.pods if key in state.placeholders))
 
 
 def own_pools(state: ClusterState, node: Node) -> list[Pool]:

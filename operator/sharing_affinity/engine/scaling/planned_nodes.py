@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -12,6 +11,7 @@ from sharing_affinity.engine.scaling.constraints import Required, one_of
 from sharing_affinity.engine.scaling.offers import Lock, Offers
 from sharing_affinity.engine.scaling.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.scaling.samples import Sample
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.nodes.domains import ZONE
 from sharing_affinity.nodes.node_fit import NodeFit
@@ -24,15 +24,23 @@ _MISSES: Final = 8
 
 @dataclass(slots=True, eq=False)
 class PlannedNode:
-    """A node like ``sample``. The real one has to meet ``required``."""
+    """A node like ``sample``. The real one has to meet ``required``. ``number`` counts from 0."""
 
+    number: int
     sample: Sample
     node: Node
     required: Required
     driver: str
     ledger: Ledger
     pods: list[Pod] = field(default_factory=list)
-    requests: Counter[str] = field(default_factory=Counter)
+    amounts: dict[PodKey, list[tuple[str, int]]] = field(default_factory=dict)
+
+    def requests(self) -> dict[str, int]:
+        total: dict[str, int] = {}
+        for amounts in self.amounts.values():
+            for name, amount in amounts:
+                total[name] = total.get(name, 0) + amount
+        return total
 
 
 class PlannedNodes:
@@ -41,6 +49,7 @@ class PlannedNodes:
     def __init__(self, name: str, sample_devices: SampleDevices, population: Population) -> None:
         self._name, self._sample_devices, self._population = name, sample_devices, population
         self.all: list[PlannedNode] = []
+        self.of: dict[PodKey, PlannedNode] = {}
         self._locked: dict[Lock, dict[PlannedNode, int]] = {}
         self._clean: dict[PlannedNode, int] = {}
         """The nodes that are not known to be full, each with its number of refusals."""
@@ -50,7 +59,7 @@ class PlannedNodes:
         for listed in (*(self._locked.get(lock, {}) for lock in offers.locks()), self._clean):
             for planned in tuple(listed):
                 offer = offers.by_sample.get(planned.sample)
-                if offer is not None and offer.required <= planned.required:
+                if offer is not None and planned.pods and offer.required <= planned.required:
                     yield planned
                     if planned in listed:
                         listed[planned] += 1
@@ -77,7 +86,7 @@ class PlannedNodes:
             if (fit := offers.fit.of(pod)).reason(node) is None:
                 ledger = self._sample_devices.ledger(sample.equipment)
                 required, driver = offer.required | _zone(fit, node), offer.holds[0][0][0]
-                planned = PlannedNode(sample, node, required, driver, ledger)
+                planned = PlannedNode(len(self.all), sample, node, required, driver, ledger)
                 self.all.append(planned)
                 self._clean[planned] = 0
                 self._put(pod, fit, planned, offer.holds)
@@ -85,11 +94,24 @@ class PlannedNodes:
             population.remove_node(node)
         return None
 
+    def withdraw(self, pods: Collection[PodKey]) -> None:
+        """Take the latest pods off their nodes again. The nodes that were opened for them go."""
+        for key in pods:
+            if (planned := self.of.pop(key, None)) is not None:
+                planned.pods.pop()
+                del planned.amounts[key]
+                planned.ledger.drop(str(key))
+                self._clean[planned] = 0
+        while self.all and not self.all[-1].pods:
+            planned = self.all.pop()
+            self._population.remove_node(planned.node)
+            del self._clean[planned]
+
     def _put(self, pod: Pod, fit: NodeFit, planned: PlannedNode, holds: list[tuple[DeviceId, Hold]]) -> None:
         planned.pods.append(pod)
-        for name, amount in fit.amounts(planned.node):
-            planned.requests[name] += amount
-        planned.ledger.place(str(len(planned.pods)), holds)
+        self.of[pod.key] = planned
+        planned.amounts[pod.key] = fit.amounts(planned.node)
+        planned.ledger.place(str(pod.key), holds)
         self._population.usage.assign(pod, planned.node.name)
         for device, hold in holds:
             if hold.share_id:

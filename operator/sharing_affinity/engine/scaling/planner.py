@@ -5,15 +5,15 @@
 3. a new node like a sample, in the first node group that names its DeviceClass and is below its maximum;
 4. one node of a kind that the group has not had yet, together with all pods that need it (:mod:`unseen`).
 
-A pod that does not fit on an empty node asks for nothing. Pods without a node group are planned on nodes like
-any that exists, for `capacity` and the metrics. The state may change between the short steps of a plan.
+A pod that does not fit on an empty node asks for nothing. Neither does a gang of which too few members get a
+place within the maximum. Pods without a node group are planned on nodes like any that exists, for `capacity`
+and the metrics. The state may change between the short steps of a plan.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeVar
 
@@ -21,21 +21,21 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
 from sharing_affinity.api.nodes import PodToleration
-from sharing_affinity.api.placeholders import Wish
-from sharing_affinity.api.resources import Amounts
+from sharing_affinity.api.placeholders import ASK, Wish
 from sharing_affinity.engine.evaluations import Evaluations, Steps, until_ready
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.scaling.constraints import as_selector
 from sharing_affinity.engine.scaling.existing_nodes import ExistingNodes
-from sharing_affinity.engine.scaling.group_nodes import has_holder, members
+from sharing_affinity.engine.scaling.group_nodes import has_holder, members, placeholders
 from sharing_affinity.engine.scaling.offers import Offers, find_offers
+from sharing_affinity.engine.scaling.planned_group import PlannedGroup
 from sharing_affinity.engine.scaling.planned_nodes import PlannedNode, PlannedNodes
 from sharing_affinity.engine.scaling.remote import is_remote
 from sharing_affinity.engine.scaling.sample_devices import SampleDevices
 from sharing_affinity.engine.scaling.samples import Samples
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, Need, ScaleUp
 from sharing_affinity.engine.scaling.unseen import Unseen
-from sharing_affinity.engine.scaling.waiting import Batch, batches, first_waiting, still_waits
+from sharing_affinity.engine.scaling.waiting import Party, first_waiting, parties, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import TooManySignatures
 from sharing_affinity.nodes.domains import ZONE
@@ -70,17 +70,20 @@ class NodePlanner:
         self._samples = {
             key: self._samples.get(key) or Samples(state, group) for key, group in groups.items()
         }
-        waiting = [b for b in batches(state) if resting.isdisjoint(pod.meta.uid for pod in b.pods)]
+        waiting = parties(state, resting)
         result = ScaleUp(undecided_since=state.pending.undecided_since())
         for group in groups.values():
-            held = (n.name for n in members(state, group) if waiting and has_holder(state, n.name, now))
-            result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held))
+            nodes = members(state, group) if waiting else ()
+            held = (node.name for node in nodes if has_holder(state, group, node.name, now))
+            asks = placeholders(state, group, ASK) if waiting else ()
+            crowded = frozenset((pod.meta.namespace, pod.node_name) for pod in asks if pod.node_name)
+            result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held), crowded=crowded)
         if waiting or now >= self._refreshed_at + _IDLE_REFRESH:
             self._refreshed_at = now
             for samples in self._samples.values():
                 yield from samples.refresh()
         if waiting:
-            whole = any(state.population.concerns(batch.pods[0]) for batch in waiting)
+            whole = any(state.population.concerns(b.pods[0]) for party in waiting for b in party.batches)
             population = yield from state.population.fork(whole=whole)
             plan = _Packing(ExistingNodes(state, self._placer, population, now), self._evaluations, result)
             for key, group in groups.items():
@@ -92,43 +95,57 @@ class NodePlanner:
         return result
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class _Group:
-    """A group in a plan. ``room`` is the number of nodes that it may add."""
-
-    samples: Samples
-    needs: GroupNeeds
-    room: int
-    nodes: PlannedNodes
-    unseen: Unseen
-
-
 class _Packing:
     def __init__(self, existing_nodes: ExistingNodes, evaluations: Evaluations, result: ScaleUp) -> None:
         self._existing_nodes, self._evaluations, self._result = existing_nodes, evaluations, result
         self._state = state = existing_nodes.state
         self._population, self._sample_devices = existing_nodes.population, SampleDevices(state)
         self._zones = {value for label, value in state.labelled if label == ZONE}
-        self._groups: dict[str, _Group] = {}
-        self._sharing: dict[tuple[str, str], tuple[_Group, PlannedNode] | None] = {}
+        self._groups: dict[str, PlannedGroup] = {}
+        self._sharing: dict[tuple[str, str], tuple[PlannedGroup, PlannedNode] | None] = {}
         """Where the open claims are that pods name, and so may share. None: on an existing node."""
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
         name = samples.group.name
         nodes = PlannedNodes(name, self._sample_devices, self._population)
-        self._groups[name] = _Group(samples, needs, room, nodes, Unseen(self._population, self._zones))
+        unseen = Unseen(self._population, self._zones)
+        self._groups[name] = PlannedGroup(self._existing_nodes, samples, needs, room, nodes, unseen)
 
-    def make(self, waiting: Sequence[Batch]) -> Steps[None]:
-        for batch in waiting:
-            pods = deque(batch.pods)
-            if not batch.certain:
-                yield from self._use_existing_nodes(pods)
-            if first := first_waiting(self._state, pods):
-                yield from self._add_nodes(first, pods)
-            yield
+    def make(self, waiting: Sequence[Party]) -> Steps[None]:
+        for party in waiting:
+            for batch in party.batches:
+                pods = deque(batch.pods)
+                if not batch.certain:
+                    yield from self._use_existing_nodes(pods)
+                if first := first_waiting(self._state, pods):
+                    yield from self._add_nodes(first, pods)
+                yield
+            if party.needed > 0:
+                self._all_or_none([pod for batch in party.batches for pod in batch.pods], party.needed)
         for group in self._groups.values():
             yield from self._sum_up(group)
-        self._result.expected = set(self._existing_nodes.planned)
+        planned = self._existing_nodes.planned.items()
+        self._result.expected = {name: tuple(pod for pod, _ in pods) for name, pods in planned if pods}
+
+    def _all_or_none(self, gang: Sequence[Pod], needed: int) -> None:
+        """Take the latest pods out of the plan, unless enough of them have a place."""
+        usage, existing_nodes = self._population.usage, self._existing_nodes
+        nodes = {pod.key: usage.placements()[pod.key] for pod in gang if pod.key in usage.placements()}
+        spare = sum(pod.key in nodes or not still_waits(self._state, pod) for pod in gang) - needed
+        beyond = {group: group.beyond_maximum(nodes) for group in self._groups.values()}
+        if spare >= sum(beyond.values()):
+            return
+        for name in existing_nodes.planned.keys() & nodes.values():
+            existing_nodes.withdraw(name, nodes)
+        for pod in gang:
+            usage.drop(pod.key)
+            for claim in self._named_claims(pod):
+                self._sharing.pop(claim, None)
+        for group, count in beyond.items():
+            if spare >= 0:
+                group.count_missing(nodes, self._result)
+                group.needs.limited |= count > 0
+            group.withdraw(nodes)
 
     def _evaluate(self) -> None:
         self._evaluations.run()
@@ -159,7 +176,7 @@ class _Packing:
             yield
 
     def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
-        found: dict[_Group, Offers] = {}
+        found: dict[PlannedGroup, Offers] = {}
         setting = self._state, self._population, self._sample_devices
         for group in (yield from self._groups_for(first)):
             look = partial(find_offers, *setting, group.samples, pods)
@@ -182,11 +199,11 @@ class _Packing:
                 self._sharing |= dict.fromkeys(named, place)
             yield
 
-    def _groups_for(self, pod: Pod) -> Steps[list[_Group]]:
+    def _groups_for(self, pod: Pod) -> Steps[list[PlannedGroup]]:
         requests = (request for claim in self._state.claims_of(pod) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
         if groups := [one for one in self._groups.values() if one.samples.group.device_classes & classes]:
-            return groups
+            return [one for one in groups if pod.priority >= one.samples.group.priority_cutoff]
         if _ANY_NODE.name not in self._groups:
             self.include(Samples(self._state, _ANY_NODE), GroupNeeds(), _ANY_NODE.max_nodes)
             yield from self._groups[_ANY_NODE.name].samples.refresh()
@@ -196,7 +213,7 @@ class _Packing:
         names = {entry.claim for entry in pod.claims if not entry.generated}
         return [c.key for c in self._state.open_claims(pod) if c.meta.name in names] if names else []
 
-    def _follow(self, pod: Pod, found: Mapping[_Group, Offers]) -> None:
+    def _follow(self, pod: Pod, found: Mapping[PlannedGroup, Offers]) -> None:
         """Plan a pod where the claims are that it shares with planned pods. Raises `NotReady`."""
         state, named = self._state, self._named_claims(pod)
         places = {self._sharing[key] for key in named if key in self._sharing}
@@ -210,29 +227,32 @@ class _Packing:
             if search and group.nodes.add(pod, found[group], planned, search):
                 self._sharing |= dict.fromkeys(named, place)
 
-    def _sum_up(self, group: _Group) -> Steps[None]:
+    def _sum_up(self, group: PlannedGroup) -> Steps[None]:
         needs, sized = group.needs, group.samples.group.sizes_nodes
         for planned in group.nodes.all:
-            wish = Wish(as_selector((planned.required,)), dict(planned.requests) if sized else {})
-            self._serve(needs, wish, planned.sample.room(), planned.pods, planned.driver)
+            requests = planned.requests()
+            wish = Wish(as_selector((planned.required,)), requests if sized else {})
+            need = Need(wish, planned.sample.room(), tuple(planned.pods), requests)
+            self._serve(needs, need, planned.driver)
             yield
         for kind in group.unseen.kinds.values():
-            wish = Wish(as_selector(kind.constraints), kind.requests if sized else {})
-            if self._serve(needs, wish, wish.requests, kind.pods, "") and not kind.larger:
+            wish = Wish(as_selector(kind.constraints), kind.requests() if sized else {})
+            need = Need(wish, wish.requests, tuple(pod for pod, _ in kind.pods.values()), None)
+            if self._serve(needs, need, "") and not kind.larger:
                 needs.unseen.add(wish.nodes)
 
-    def _serve(self, needs: GroupNeeds, wish: Wish, room: Amounts, pods: Sequence[Pod], driver: str) -> bool:
+    def _serve(self, needs: GroupNeeds, need: Need, driver: str) -> bool:
         """Count a node, unless its pods were placed or deleted during the plan."""
-        left = tuple(pod.key for pod in pods if still_waits(self._state, pod))
+        left = tuple(pod for pod in need.pods if still_waits(self._state, pod))
         if left:
-            needs.nodes.append(Need(wish, room, left))
+            needs.nodes.append(need._replace(pods=left))
             needs.pods += len(left)
             self._result.nodes[driver] += 1
-            self._result.served |= dict.fromkeys(left, driver)
+            self._result.served |= {pod.key: driver for pod in left}
         return bool(left)
 
 
-def _open(pod: Pod, found: Mapping[_Group, Offers]) -> tuple[_Group, PlannedNode] | None:
+def _open(pod: Pod, found: Mapping[PlannedGroup, Offers]) -> tuple[PlannedGroup, PlannedNode] | None:
     """Put a pod on a new node, or else let it wait for an unseen kind of node."""
     for group in sorted(found, key=lambda group: len(group.nodes.all) >= group.room):
         if (planned := group.nodes.open(pod, found[group])) is not None:

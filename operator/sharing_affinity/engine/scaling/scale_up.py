@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from sharing_affinity.api import Pod
 from sharing_affinity.api.placeholders import Wish
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.api.selectors import NodeSelector
@@ -13,11 +14,14 @@ from sharing_affinity.engine.types import PodKey
 
 
 class Need(NamedTuple):
-    """A missing node. An ask pod stands for it if it has the same constraints, and fits into ``room``."""
+    """A missing node for ``pods``. An ask pod stands for it if it has the same constraints, and fits into
+    ``room``."""
 
     wish: Wish
     room: Amounts
-    pods: tuple[PodKey, ...] = ()
+    pods: tuple[Pod, ...]
+    requests: Amounts | None
+    """What the pods take of the node. None: the group has not had such a node."""
 
 
 @dataclass(slots=True)
@@ -31,8 +35,12 @@ class GroupNeeds:
     """The constraints that no sample meets. They have one need, however many nodes are missing."""
     held: frozenset[str] = frozenset()
     """The nodes that had a holder when the plan began."""
+    crowded: frozenset[tuple[str, str]] = frozenset()
+    """Namespace and node of the ask pods that were bound then. The plan saw less room on these nodes."""
     pods: int = 0
     """The number of pods that these nodes would serve."""
+    limited: bool = False
+    """Whether a gang cannot start within the maximum. Its pods count, but its nodes are not listed."""
     unmatched: int = 0
     """The number of pods that no device of the group's nodes matches. Another driver may still start."""
 
@@ -46,7 +54,7 @@ class ScaleUp:
     """The number of missing nodes by driver. An empty name stands for drivers that have no node yet."""
     served: dict[PodKey, str] = field(default_factory=dict)
     """The pods that new nodes would serve, with the driver."""
-    expected: set[str] = field(default_factory=set)
-    """The existing nodes that waiting pods will get in a moment."""
+    expected: dict[str, tuple[Pod, ...]] = field(default_factory=dict)
+    """The existing nodes that waiting pods will get in a moment, with these pods."""
     undecided_since: str | None = None
     """The creationTimestamp of the oldest pod that was left out, because it has no decision yet."""

@@ -1,23 +1,44 @@
 """Decides which placeholders a node group needs.
 
-1. A node with a holder has a keep pod, unless it is cordoned or being removed.
-2. When an ask pod is bound, its node gets a keep pod, and then the ask pod is deleted. Until it has a holder,
-   the node is *on trial*.
-3. If a node gets its first holder before an ask pod, one pending ask pod is deleted before the keep pod is
-   created. Otherwise the autoscaler would add another node for it.
-4. Each node that the plan needs is a node on trial, or has a pending ask pod. Other ask pods are deleted, and
-   other nodes without a holder lose their keep pod.
-5. Nodes and pending ask pods together never exceed the maximum. Both are stored objects.
-6. A trial that lasts too long pauses the group: its node is released, and no node is asked for.
+Ask pods bring nodes, and each node of the group is in one state:
+
+| state    | placeholder | when                                        | next state                          |
+| -------- | ----------- | ------------------------------------------- | ----------------------------------- |
+| asked    | ask pod     | the autoscaler adds a node                  | new                                 |
+|          |             | the plan no longer needs it                 | none                                |
+|          |             | a more urgent need lacks a place            | none                                |
+|          |             | timeout, and any other need lacks a place   | none; its pods go behind all others |
+| new      | none        | an ask pod is bound to it                   | on trial                            |
+|          |             | it gets a holder                            | held; one ask pod is deleted first  |
+| on trial | keep pod    | it gets a holder                            | held; the group's failures end      |
+|          |             | the plan does not need it                   | old; new while it has no devices    |
+|          |             | it dies, or a device of it is drained       | old                                 |
+|          |             | timeout, without usable devices             | old; the group pauses               |
+|          |             | timeout, with usable devices                | old; its pods rest                  |
+| held     | keep pod    | it loses its last holder                    | old                                 |
+| old      | block pod,  | it gets a holder                            | held                                |
+|          | if an ask   | the plan has pods for it beside an ask pod  | awaited                             |
+|          | pod fits    | an ask pod is bound to it all the same      | old; that pod is replaced           |
+| awaited  | keep pod    | it gets a holder                            | held                                |
+|          |             | the plan has no pods for it                 | old                                 |
+|          |             | timeout                                     | old; its pods rest                  |
+| any      |             | it is cordoned, or being removed            | leaving, without a placeholder      |
+
+1. Each node that the plan needs is on trial, or has a pending ask pod. An old node never counts as one.
+2. A node gets its next placeholder before it loses the last, so that no ask pod slips in.
+3. Nodes and pending ask pods together never exceed the maximum. Both are stored objects.
+4. A paused group has no ask pod. A pod that rests is left out of the plan (:mod:`rests`).
 
 A plan takes time, so it may count pods that have a node by now. Therefore a node that got its first holder
-since the plan began counts as one of the needed nodes.
+since the plan began counts as one of the needed nodes. So does one on which an ask pod took room. A node
+that lost its last holder meanwhile waits for the next plan.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.node_groups import Pause
@@ -26,10 +47,17 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.scaling.fleet import Fleet
 from sharing_affinity.engine.scaling.group_nodes import is_leaving
 from sharing_affinity.engine.scaling.missing import Missing, fits
+from sharing_affinity.engine.scaling.rests import Rests, longer
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, ScaleUp
+from sharing_affinity.nodes.fit import untolerated
 
-_DOUBLINGS: Final = 3
-"""The first pause is as long as a trial. Later ones double this often."""
+
+class Rest(NamedTuple):
+    """A pod that did not use a node, and asks for no other before ``until``."""
+
+    pod: Pod
+    node: str
+    until: float
 
 
 @dataclass(slots=True)
@@ -39,15 +67,18 @@ class Orders:
     pause: Pause
     delete: list[Pod] = field(default_factory=list)
     keep: list[str] = field(default_factory=list)
+    block: list[str] = field(default_factory=list)
     ask: list[Wish] = field(default_factory=list)
-    failed: dict[str, bool] = field(default_factory=dict)
-    """The nodes that start a pause now, and whether each has a usable device."""
+    failed: list[str] = field(default_factory=list)
+    """The nodes that start a pause now."""
+    rests: list[Rest] = field(default_factory=list)
+    """The rests that start now."""
     pending: int = 0
     """The number of ask pods that stay pending."""
     overdue: str = ""
     """An ask pod that has been pending for longer than a trial."""
-    denied: int = 0
-    """The number of needed nodes beyond the maximum."""
+    limited: bool = False
+    """Whether pods need nodes beyond the maximum."""
 
 
 class _Review(NamedTuple):
@@ -56,7 +87,7 @@ class _Review(NamedTuple):
 
     fleet: Fleet
     needs: GroupNeeds
-    expected: set[str]
+    expected: Mapping[str, tuple[Pod, ...]]
     missing: Missing
     orders: Orders
     now: float
@@ -69,16 +100,19 @@ class Steering:
     def __init__(self) -> None:
         self._generation: int | None = None
         self._pause = Pause()
+        self.rests = Rests()
         self._inherited: set[str] = set()
         """The ask pods of an earlier leader, or of an earlier spec."""
         self._unused_since: dict[str, float] = {}
-        self._unproven: set[str] = set()
-        """The nodes that came for an ask pod, and have had no holder."""
+        """The nodes with a keep pod and no holder."""
+        self._on_trial: set[str] = set()
+        self._old: set[str] = set()
+        """The nodes that can never be new again. Held ones are among them."""
         self._offset: set[str] = set()
-        """The nodes to which rule 3 was applied, and whose keep pod is not seen yet."""
+        """The nodes whose holder has cost an ask pod, and whose keep pod is not seen yet."""
 
     def review(self, fleet: Fleet, plan: ScaleUp | None, now: float) -> Orders:
-        """``plan`` is the latest one. Without it, only rules 1 to 3 apply."""
+        """``plan`` is the latest one. Without it, nodes only get their placeholders."""
         self._follow(fleet, now)
         orders = Orders(self._pause)
         pending = self._protect(fleet, orders)
@@ -89,105 +123,180 @@ class Steering:
         placeholders = (*pending, *(fleet.keeps[name] for name in self._unused_since))
         youngest = max((pod.meta.created for pod in placeholders), default="")
         whole = plan.undecided_since is None or plan.undecided_since > youngest
-        review = _Review(fleet, needs, plan.expected, Missing(needs.nodes, pending), orders, now, whole)
-        self._try_nodes(review)
+        rests = self.rests
+        rests.forget(now - 2 * fleet.group.startup_timeout, (pod for n in needs.nodes for pod in n.pods))
+        # The plan may be older than a rest.
+        wanted = sorted((need for need in needs.nodes if not rests.concern(need.pods, now)), key=rests.rank)
+        expected = {name: pods for name, pods in plan.expected.items() if not rests.concern(pods, now)}
+        review = _Review(fleet, needs, expected, Missing(wanted, pending), orders, now, whole)
+        released = self._try_nodes(review)
         if now < self._pause.until:
             orders.delete += pending
+            pending = []
         else:
-            self._ask(review)
+            pending = self._ask(review)
+        self._block(review, pending, released)
         return orders
 
     def _follow(self, fleet: Fleet, now: float) -> None:
+        """Make the transitions that need no plan."""
         group, first = fleet.group, self._generation is None
         if group.generation != self._generation:
-            self._generation, self._pause = group.generation, group.pause
+            self._generation, self._pause, self.rests = group.generation, group.pause, Rests()
             self._inherited = {pod.meta.uid for pod in fleet.asks}
+        held = fleet.nodes.keys() - fleet.unused.keys()
+        if self._on_trial & held:
+            self._pause = Pause()
+        self._old |= {name for name, unused in fleet.unused.items() if unused.out_of_service}
+        self._old = (self._old | held | fleet.blocks.keys()) & fleet.nodes.keys()
         known, self._unused_since = self._unused_since, {}
         for name in fleet.unused.keys() & fleet.keeps.keys():
-            starting = not fleet.unused[name].has_devices
-            if first and starting:
-                known[name] = parse_time(fleet.keeps[name].meta.created) or now
+            unused, age = fleet.unused[name], _age(fleet.keeps[name], now)
+            # The last leader would have ended an older trial, so such a keep pod was that of a holder.
+            if first and (unused.bare or unused.has_devices) and age < 2 * group.startup_timeout:
+                self._on_trial.add(name)
+                known[name] = now - age if unused.bare else now
             self._unused_since[name] = known.get(name, now)
-            if starting:
-                self._unproven.add(name)
-        self._unproven = (self._unproven | {pod.node_name for pod in fleet.asks}) & fleet.nodes.keys()
-        if not self._unproven <= fleet.unused.keys():
-            self._unproven &= fleet.unused.keys()
-            self._pause = Pause()
+        bound = {pod.node_name for pod in fleet.asks} & fleet.unused.keys()
+        self._on_trial |= {name for name in bound if self._is_new(fleet, name, now)}
+        self._on_trial = (self._on_trial & fleet.unused.keys()) - self._old
         self._offset = (self._offset & fleet.nodes.keys()) - fleet.keeps.keys()
 
+    def _is_new(self, fleet: Fleet, name: str, now: float) -> bool:
+        """Whether a node without a holder may have come for an ask pod. That pod may have been replaced."""
+        if name in self._old:
+            return False
+        node = fleet.nodes[name]
+        young = _age(node, now) < fleet.group.startup_timeout
+        return (young and fleet.unused[name].bare) or any(
+            (young and pod.node_name == name)
+            or (pod.meta.created <= node.meta.created and _fits_when_empty(pod, node))
+            for pod in fleet.asks
+        )
+
     def _protect(self, fleet: Fleet, orders: Orders) -> list[Pod]:
-        """Apply rules 1 to 3. Returns the ask pods that stay pending."""
+        """Give holders and bound ask pods their placeholder. Returns the ask pods that stay pending."""
         staying = {name: node for name, node in fleet.nodes.items() if not is_leaving(node)}
-        unprotected = staying.keys() - fleet.keeps.keys()
-        done = (fleet.nodes.keys() - unprotected) | fleet.strangers
+        bound = {pod.node_name for pod in fleet.asks}
+        unkept = staying.keys() - fleet.keeps.keys()
+        arrived = self._on_trial & bound
+        orders.keep = sorted(name for name in unkept if name not in fleet.unused or name in arrived)
+        orders.block = sorted((unkept & bound) - fleet.blocks.keys() - {*orders.keep})
+        done = (fleet.nodes.keys() - {*orders.keep, *orders.block}) | fleet.strangers
         orders.delete += [pod for name, pod in fleet.keeps.items() if name not in staying]
         orders.delete += [pod for pod in fleet.asks if pod.node_name in done]
         pending = [pod for pod in fleet.asks if not pod.node_name]
-        bound = {pod.node_name for pod in fleet.asks}
-        orders.keep = sorted(name for name in unprotected if name in bound or name not in fleet.unused)
-        for name in sorted(set(orders.keep) - bound - self._offset):
+        # Otherwise the autoscaler would add another node for the ask pod that this one came for.
+        for name in sorted(set(orders.keep) - bound - self._offset - fleet.blocks.keys()):
             self._offset.add(name)
             for pod in pending:
-                if fits(pod.node_affinity, pod.requests, staying[name], staying[name].allocatable):
+                if _fits_when_empty(pod, staying[name]):
                     pending.remove(pod)
                     orders.delete.append(pod)
                     break
         return pending
 
-    def _try_nodes(self, review: _Review) -> None:
-        """Apply rules 4 and 6 to the nodes on trial."""
+    def _try_nodes(self, review: _Review) -> set[str]:
+        """Let the nodes on trial take needs. Returns the nodes whose keep pod is to go."""
         fleet, needs, expected, missing, orders, now, whole = review
-        timeout = fleet.group.startup_timeout
+        timeout, released = fleet.group.startup_timeout, set()
         for name in sorted(fleet.unused.keys() & {*self._unused_since, *orders.keep}):
-            node, (has_devices, room) = fleet.nodes[name], fleet.unused[name]
+            node, unused, on_trial = fleet.nodes[name], fleet.unused[name], name in self._on_trial
             if is_leaving(node):
                 continue
-            needed = name in expected or missing.take(node, room) or (needs.pods and not has_devices)
-            if name not in fleet.keeps:
-                continue
-            if needed and now >= self._unused_since[name] + timeout:
-                orders.delete.append(fleet.keeps[name])
-                if now >= self._pause.until:
-                    orders.failed[name] = has_devices
-            elif whole and not needed and not (needs.unmatched and _age(node, now) < timeout):
-                orders.delete.append(fleet.keeps[name])
+            pods = expected.get(name, ())
+            if on_trial and not pods and (need := missing.take(node, unused.room)):
+                pods = need.pods
+            starting = on_trial and not unused.has_devices
+            since = self._unused_since.get(name, now)
+            if not (pods or (starting and needs.nodes)):
+                awaits_driver = on_trial and needs.unmatched and _age(node, now) < timeout
+                if whole and name in fleet.keeps and name not in needs.held and not awaits_driver:
+                    released.add(name)
+                    self._on_trial.discard(name)
+                    self._old |= set() if unused.bare else {name}
+            elif now >= since + timeout:
+                released.add(name)
+                self._on_trial.discard(name)
+                self._old.add(name)
+                if not starting:
+                    tried = (pod for pod in pods if now - _age(pod, now) <= since)
+                    orders.rests += [Rest(p, name, self.rests.begin(p, timeout, now).until) for p in tried]
+                elif now >= self._pause.until:
+                    orders.failed.append(name)
         if orders.failed:
-            seconds = timeout * 2 ** min(self._pause.failures, _DOUBLINGS)
-            orders.pause = self._pause = Pause(self._pause.failures + 1, float(int(now) + seconds))
+            orders.pause = self._pause = longer(self._pause, timeout, now)
+        return released
 
-    def _ask(self, review: _Review) -> None:
-        """Apply rules 4 and 5 to the ask pods."""
+    def _ask(self, review: _Review) -> list[Pod]:
+        """Give the places below the maximum to the most urgent needs. Returns the ask pods that stay."""
         fleet, needs, expected, missing, orders, now, whole = review
         group = fleet.group
-        for name in sorted(fleet.nodes.keys() - fleet.unused.keys() - needs.held - expected):
+        held, counted = fleet.nodes.keys() - fleet.unused.keys(), needs.held | expected.keys()
+        crowded = {node for namespace, node in needs.crowded if namespace == fleet.namespace}
+        for name in sorted((held - counted) | (crowded & counted & fleet.nodes.keys())):
             missing.take(fleet.nodes[name], fleet.nodes[name].allocatable, asked=False)
-        asks, wishes = missing.asks(), [need.wish for need in missing.unasked()]
+        asked, unasked = missing.asked(), missing.unasked()
+        asks = [pod for _, pod in asked]
         for pod in missing.surplus:
             if self._is_better_informed(pod, needs) and _age(pod, now) < group.startup_timeout:
                 asks.append(pod)
-                wishes = [wish for wish in wishes if wish.nodes != pod.node_affinity]
+                unasked = [need for need in unasked if need.wish.nodes != pod.node_affinity]
             else:
                 (orders.delete if whole else asks).append(pod)
-        # A node that is starting and its pending ask pod count twice, which is no reason to delete the pod.
+        # A new node and its pending ask pod count twice, which is no reason to delete the pod.
         idle = fleet.unused.keys() - fleet.keeps.keys() - set(orders.keep)
-        most = max(0, group.max_nodes - len(fleet.nodes) + len(idle))
+        most = group.max_nodes - len(fleet.nodes)
+        most = max(0, most + sum(self._is_new(fleet, name, now) for name in idle if len(asks) > most))
         orders.delete += asks[most:]
         del asks[most:]
         unseen = {pod.node_name for pod in fleet.asks if pod.node_name} - fleet.nodes.keys() - fleet.strangers
-        room = max(0, group.max_nodes - len(fleet.nodes) - len(unseen) - len(asks))
-        orders.ask, denied = wishes[:room], wishes[room:]
-        orders.pending, orders.denied = len(asks), len(denied)
-        if overdue := next((pod for pod in asks if _age(pod, now) >= group.startup_timeout), None):
-            # An ask pod that the autoscaler cannot serve must not use up the maximum for ever.
-            orders.overdue, stuck = overdue.meta.name, Wish(overdue.node_affinity, overdue.requests)
-            if other := next((wish for wish in reversed(denied) if wish != stuck), None):
-                orders.delete.append(overdue)
-                orders.ask.append(other)
+        room = group.max_nodes - len(fleet.nodes) - len(unseen) - len(asks)
+        orders.ask, denied = [need.wish for need in unasked[: max(0, room)]], unasked[max(0, room) :]
+        orders.limited = needs.limited or bool(denied)
+        overdue = {pod.key for pod in asks if _age(pod, now) >= group.startup_timeout}
+        orders.overdue = next((pod.meta.name for pod in asks if pod.key in overdue), "")
+        swaps = self.rests.displace(asked[:most], denied, overdue, now) if denied and room >= 0 else {}
+        orders.delete += [pod for pod in asks if pod.key in swaps]
+        orders.ask += swaps.values()
+        asks = [pod for pod in asks if pod.key not in swaps]
+        orders.pending = len(asks)
+        return asks
 
     def _is_better_informed(self, ask: Pod, needs: GroupNeeds) -> bool:
         """Whether an ask pod was made with a sample that is forgotten now."""
         return ask.meta.uid in self._inherited and ask.node_affinity in needs.unseen
+
+    def _block(self, review: _Review, pending: Iterable[Pod], released: set[str]) -> None:
+        """Keep ask pods off the old nodes, and then delete the placeholders that these no longer need."""
+        fleet, orders = review.fleet, review.orders
+        bound = {pod.node_name for pod in fleet.asks}
+        asked = (*orders.ask, *(Wish(pod.node_affinity, pod.requests) for pod in pending))
+        wishes = {(wish.nodes, *wish.requests.items()): wish for wish in asked}.values()
+        kept = fleet.keeps.keys() - released
+        open_to_asks = {
+            name
+            for name in fleet.unused.keys() - kept - {*orders.keep}
+            if (name in bound or _takes_ask_pod(fleet, name, wishes))
+            and not self._is_new(fleet, name, review.now)
+        }
+        awaited = (open_to_asks & review.expected.keys()) - released - bound
+        orders.keep += sorted(awaited)
+        orders.block = sorted({*orders.block, *open_to_asks} - awaited - fleet.blocks.keys())
+        orders.delete += [fleet.keeps[name] for name in sorted(released.difference(orders.block))]
+        needed = open_to_asks | bound | {*orders.keep}
+        orders.delete += [pod for name, pod in fleet.blocks.items() if name in kept or name not in needed]
+
+
+def _fits_when_empty(ask: Pod, node: Node) -> bool:
+    return fits(ask.node_affinity, ask.requests, node, node.allocatable)
+
+
+def _takes_ask_pod(fleet: Fleet, name: str, wishes: Iterable[Wish]) -> bool:
+    node, room = fleet.nodes[name], fleet.unused[name].room
+    if is_leaving(node) or untolerated(fleet.group.tolerations, node):
+        return False
+    return any(fits(*wish, node, room) for wish in wishes)
 
 
 def _age(view: Node | Pod, now: float) -> float:

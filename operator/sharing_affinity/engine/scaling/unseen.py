@@ -3,6 +3,7 @@ suits their neighbours. Its devices are unknown, so all pods of one kind ask for
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from sharing_affinity.api import Pod
@@ -10,6 +11,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.scaling.constraints import Constraints, one_of
 from sharing_affinity.engine.scaling.offers import Offers
 from sharing_affinity.engine.scaling.samples import blank
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes import Neighbours
 from sharing_affinity.nodes.domains import ZONE
 from sharing_affinity.nodes.node_fit import NodeFit
@@ -19,12 +21,17 @@ from sharing_affinity.nodes.topology import looks_beyond_host
 
 @dataclass(slots=True)
 class UnseenKind:
-    """``requests`` are the least of all pods. So if any of them fits on a node, the ask pod does."""
+    """``pods`` have what each takes of a node."""
 
     constraints: Constraints
     larger: bool
-    requests: dict[str, int]
-    pods: list[Pod] = field(default_factory=list)
+    pods: dict[PodKey, tuple[Pod, dict[str, int]]] = field(default_factory=dict)
+
+    def requests(self) -> dict[str, int]:
+        """The least of all pods. So if any of them fits on a node, the ask pod does."""
+        amounts = [own for _, own in self.pods.values()]
+        common = (name for name in amounts[0] if all(name in own for own in amounts))
+        return {name: min(own[name] for own in amounts) for name in common}
 
 
 class Unseen:
@@ -38,15 +45,20 @@ class Unseen:
         """Add a pod that fits on no planned node, if another kind of node may help it."""
         fit, node = offers.fit.of(pod), blank(offers.group.node_selector)
         if constraints := () if fit.volumes and fit.volumes.is_taken else self._constraints(fit, offers):
-            own = dict(fit.amounts(node))
-            new = UnseenKind(constraints, bool(offers.short_of), own)
+            new = UnseenKind(constraints, bool(offers.short_of))
             kind = self.kinds.setdefault((constraints, offers.short_of), new)
-            kind.requests = {
-                name: min(amount, own[name]) for name, amount in kind.requests.items() if name in own
-            }
-            kind.pods.append(pod)
+            kind.pods[pod.key] = pod, dict(fit.amounts(node))
             self._population.usage.assign(pod, node.name)  # in no topology domain, but it has its volumes
         return bool(constraints)
+
+    def count(self, pods: Collection[PodKey]) -> int:
+        return sum(key in kind.pods for kind in self.kinds.values() for key in pods)
+
+    def withdraw(self, pods: Collection[PodKey]) -> None:
+        for kind in self.kinds.values():
+            for key in pods:
+                kind.pods.pop(key, None)
+        self.kinds = {key: kind for key, kind in self.kinds.items() if kind.pods}
 
     def _constraints(self, fit: NodeFit, offers: Offers) -> Constraints:
         if not (offers.unseen or offers.short_of or offers.by_sample):

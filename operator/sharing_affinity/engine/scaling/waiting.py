@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
 from sharing_affinity.nodes.domains import HOSTNAME
 
@@ -28,7 +30,41 @@ class Batch(NamedTuple):
     certain: bool
 
 
-def batches(state: ClusterState) -> list[Batch]:
+class Party(NamedTuple):
+    """Pods that are planned in one go: one batch, or those of a gang. With fewer than ``needed``, none
+    starts."""
+
+    batches: list[Batch]
+    needed: int
+
+
+def parties(state: ClusterState, resting: frozenset[str]) -> list[Party]:
+    """A batch with one of the ``resting`` UIDs is left out: a node would not serve its other pods either."""
+    found: list[Party] = []
+    gangs: dict[GroupKey, Party] = {}
+    refused = Counter(group_key(pod) for pod in _refused_members(state))
+    for batch in _batches(state):
+        if resting and any(pod.meta.uid in resting for pod in batch.pods):
+            continue
+        if not (needed := state.groups.needed(pod := batch.pods[0])):
+            found.append(Party([batch], 0))
+        elif (key := group_key(pod)) in gangs:
+            gangs[key].batches.append(batch)
+        else:
+            gangs[key] = Party([batch], needed - len(state.groups.members(pod).ready) + refused[key])
+            found.append(gangs[key])
+    return found
+
+
+def _refused_members(state: ClusterState) -> Iterator[Pod]:
+    """The members of gangs that the operator cannot place. As in a decision, the others count as fitting."""
+    for answer, keys, _ in state.pending.refused():
+        if answer.reason not in (Reason.NOT_OURS, Reason.EXTRACTION_PENDING, Reason.WAITING):
+            pods = (state.pods[key] for key in keys)
+            yield from (pod for pod in pods if pod.group and pod.key not in state.groups.members(pod).placed)
+
+
+def _batches(state: ClusterState) -> list[Batch]:
     """Pods with constraints come first within a priority, because the others can fill up their nodes."""
     found = []
     for answer, keys, current in state.pending.refused():

@@ -78,7 +78,7 @@ class Metrics:
                 ("asked_nodes", "Nodes that the group has asked its autoscaler for."),
                 ("waiting_pods", "Pods that wait for a new node of the group."),
                 ("max_nodes", "The group's maxNodes."),
-                ("paused", "1 if the group asks for no nodes, because new nodes stayed unused."),
+                ("paused", "1 if the group asks for no nodes, because a new node brought no usable device."),
                 ("ready", "1 if the group has the condition Ready."),
                 ("limited", "1 if the group needs more nodes than maxNodes allows."),
             )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from typing import Any
 
 from sharing_affinity.api import reasons
@@ -11,7 +11,7 @@ from sharing_affinity.api.node_groups import NodeGroup, Pause
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import GroupReason
 from sharing_affinity.engine.scaling.fleet import Fleet
-from sharing_affinity.engine.scaling.steering import Orders
+from sharing_affinity.engine.scaling.steering import Orders, Rest
 from sharing_affinity.runtime.reporting.statuses import make_condition
 from sharing_affinity.runtime.scaling.placeholder_writes import Problem
 
@@ -25,8 +25,8 @@ def group_status(
         until = format_time(orders.pause.until)
         problem = (
             GroupReason.PAUSED,
-            f"a new node was not used within {group.startup_timeout} s, so no node is asked for until "
-            f"{until}; see the group's Events",
+            f"a new node brought no usable device within {group.startup_timeout} s, so no node is asked for "
+            f"until {until}; see the group's Events",
         )
     ready = problem or (GroupReason.ACTIVE, _activity(group, orders))
     limited = (
@@ -34,12 +34,12 @@ def group_status(
             GroupReason.AT_MAXIMUM,
             f"waiting pods need more than {group.max_nodes} node(s); raise spec.maxNodes",
         )
-        if orders.denied
+        if orders.limited
         else (GroupReason.BELOW_MAXIMUM, "waiting pods need no more nodes than spec.maxNodes")
     )
     conditions = (
         make_condition(reasons.READY, problem is None, *ready),
-        make_condition(reasons.LIMITED, bool(orders.denied), *limited),
+        make_condition(reasons.LIMITED, orders.limited, *limited),
     )
     return {
         "observedGeneration": group.generation,
@@ -61,13 +61,17 @@ def _activity(group: NodeGroup, orders: Orders) -> str:
     return "the operator keeps nodes with holders, and asks for nodes that waiting pods need"
 
 
-def pause_message(group: NodeGroup, failed: Mapping[str, bool], pause: Pause) -> str:
-    bare = [name for name, has_devices in failed.items() if not has_devices]
-    if bare:
-        what = f"node {some(bare)} brought no usable device within {group.startup_timeout} s"
-        advice = "Check that the driver runs on new nodes"
-    else:
-        what = f"no waiting pod got node {some(list(failed))} within {group.startup_timeout} s"
-        advice = "See why with `kubectl sharing-affinity explain pod NAME`"
-    until = format_time(pause.until)
-    return f"{what}. No node is asked for until {until}, or until the spec changes. {advice}."
+def pause_message(group: NodeGroup, failed: Sequence[str], pause: Pause) -> str:
+    return (
+        f"node {some(failed)} brought no usable device within {group.startup_timeout} s. No node is asked "
+        f"for until {format_time(pause.until)}, or until the spec changes. Check that the driver runs on new "
+        "nodes."
+    )
+
+
+def rest_message(group: NodeGroup, rest: Rest) -> str:
+    return (
+        f"node group {group.name} kept node {rest.node} for this pod, but the pod did not start there within "
+        f"{group.startup_timeout} s. The pod asks for no other node until {format_time(rest.until)}. For "
+        f"details run `kubectl sharing-affinity explain pod {rest.pod.meta.name}`"
+    )

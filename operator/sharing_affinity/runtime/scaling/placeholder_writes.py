@@ -11,7 +11,16 @@ from typing import Any, Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, ROLE_LABEL, Placeholders, Wish, ask_name
+from sharing_affinity.api.placeholders import (
+    ASK,
+    BLOCK,
+    GROUP_LABEL,
+    KEEP,
+    ROLE_LABEL,
+    Placeholders,
+    Wish,
+    ask_name,
+)
 from sharing_affinity.api.reasons import GroupReason
 from sharing_affinity.engine.scaling.fleet import Fleet
 from sharing_affinity.engine.scaling.steering import Orders
@@ -29,7 +38,7 @@ _PER_ROUND: Final = 50
 _AT_ONCE: Final = 8
 _AFTER_REFUSAL: Final = 5.0
 _AFTER_END: Final = 30.0
-"""Seconds until a node's keep pod is created again. A kubelet at its limit of pods ends each one at once."""
+"""Seconds until a node's placeholder is created again. A kubelet at its limit of pods ends each at once."""
 
 Problem = tuple[GroupReason, str]
 
@@ -49,9 +58,18 @@ class PlaceholderWrites:
         for verb in ("create", "delete", "get", "list"):
             if not await is_allowed(self._client, verb=verb, resource="pods", namespace=namespace):
                 return GroupReason.NOT_PERMITTED, f"cannot {verb} pods in namespace {namespace}; {REMEDY}"
-        ask = self.placeholders.ask_pod(group, 0, Wish(None, {}))
+        # A LimitRange with a minimum refuses requests of zero, and has defaults that it accepts.
+        for zero in (True, False):
+            placeholders = replace(self.placeholders, zero_requests=zero)
+            if (problem := await self._probe(group, placeholders)) is None:
+                self.placeholders = placeholders
+                break
+        return problem
+
+    async def _probe(self, group: NodeGroup, placeholders: Placeholders) -> Problem | None:
+        namespace, ask = placeholders.namespace, placeholders.ask_pod(group, 0, Wish(None, {}))
         ask["metadata"]["name"] += "-probe"
-        for probe in (ask, self.placeholders.keep_pod(group, _PROBED_NODE)):
+        for probe in (ask, placeholders.keep_pod(group, _PROBED_NODE)):
             try:
                 answer = await self._client.request(
                     "POST", self._pods.path, params={"dryRun": "All"}, body=probe
@@ -71,11 +89,15 @@ class PlaceholderWrites:
         """Return the number of new ask pods."""
         await _all(self._delete(pod.meta.name, pod.meta.uid) for pod in orders.delete)
         self._resting = {node: until for node, until in self._resting.items() if until > time.monotonic()}
-        nodes = [node for node in orders.keep if node not in self._resting]
+        keep, block = ([n for n in nodes if n not in self._resting] for nodes in (orders.keep, orders.block))
         try:
-            await _all(self._keep(fleet.group, node) for node in nodes[:_PER_ROUND])
+            await _all(
+                self._occupy(fleet.group, node, role)
+                for role, nodes in ((KEEP, keep), (BLOCK, block))
+                for node in nodes[:_PER_ROUND]
+            )
         finally:
-            asked = await self._ask(fleet, orders) if orders.ask else 0
+            asked = await self._ask(fleet, orders) if orders.ask and len(block) <= _PER_ROUND else 0
         return asked
 
     async def delete_orphans(self, pods: Sequence[Pod]) -> None:
@@ -86,8 +108,8 @@ class PlaceholderWrites:
                     self._delete(p.meta.name, p.meta.uid) for p in pods if p.labels[GROUP_LABEL] == group
                 )
 
-    async def _keep(self, group: NodeGroup, node: str) -> None:
-        pod = self.placeholders.keep_pod(group, node)
+    async def _occupy(self, group: NodeGroup, node: str, role: str) -> None:
+        pod = self.placeholders.pod_on(group, node, role)
         try:
             if await self._create(pod):
                 return

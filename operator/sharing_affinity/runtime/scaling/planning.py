@@ -33,6 +33,8 @@ class Planning:
     def __init__(self, controller: Controller, metrics: Metrics, has_groups: Callable[[], bool]) -> None:
         self._controller, self._metrics, self._has_groups = controller, metrics, has_groups
         self.latest: ScaleUp | None = None
+        self.resting: dict[str, frozenset[str]] = {}
+        """By node group, the UIDs of the pods that plans leave out."""
 
     async def run(self) -> None:
         """Plan until cancelled."""
@@ -61,7 +63,8 @@ class Planning:
     async def _plan(self) -> tuple[ScaleUp | None, float]:
         """Return a plan and the seconds that the engine needed for it."""
         leads = not self._controller.obstacles()
-        steps = await self._controller.ask(lambda engine: engine.scale_up(time.time()))
+        resting = frozenset[str]().union(*self.resting.values()) if leads else frozenset[str]()
+        steps = await self._controller.ask(lambda engine: engine.scale_up(time.time(), resting))
         spent = 0.0
         while True:
             plan, seconds = await self._controller.ask(partial(_slice, steps))

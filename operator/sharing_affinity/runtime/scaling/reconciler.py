@@ -29,7 +29,7 @@ from sharing_affinity.runtime.reporting.events import About, Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.statuses import keep_times
 from sharing_affinity.runtime.reporting.views import apply_status
-from sharing_affinity.runtime.scaling.group_status import group_status, pause_message
+from sharing_affinity.runtime.scaling.group_status import group_status, pause_message, rest_message
 from sharing_affinity.runtime.scaling.placeholder_writes import PlaceholderWrites, Problem, is_refusal
 from sharing_affinity.runtime.scaling.planning import Planning
 
@@ -104,7 +104,8 @@ class NodeGroups:
 
         def look(engine: Engine) -> tuple[Fleet | None, float]:
             began = time.thread_time()
-            return engine.fleet(name, around.writes.placeholders.namespace), time.thread_time() - began
+            fleet = engine.fleet(name, around.writes.placeholders.namespace, time.time())
+            return fleet, time.thread_time() - began
 
         pause = 0.0
         while True:
@@ -116,6 +117,7 @@ class NodeGroups:
             if fleet is None or fleet.group.meta.uid != uid or fleet.group.meta.deleting:
                 if group is not None or time.monotonic() > give_up:
                     around.metrics.forget_node_group(name)
+                    around.planning.resting.pop(name, None)
                     return
                 continue
             if group is None or group.term != around.lead.term:
@@ -151,6 +153,11 @@ class _Group:
         needs = plan.groups.get(group.name) if plan is not None else None
         waiting = needs.pods if needs is not None else 0
         orders = self._steering.review(fleet, plan, time.time())
+        around.planning.resting[group.name] = self._steering.rests.resting(time.time())
+        for rest in orders.rests:
+            about = About("Pod", *rest.pod.key, rest.pod.meta.uid)
+            log.warning("new node not used", group=group.name, node=rest.node, pod="/".join(rest.pod.key))
+            around.recorder.emit(about, GroupReason.NODE_NOT_USED, rest_message(group, rest))
         if orders.failed:
             # The pause is stored before its node is released, so that a new leader knows one of them.
             self._tell(group, GroupReason.PAUSE_BEGUN, pause_message(group, orders.failed, orders.pause))
@@ -201,7 +208,7 @@ class _Group:
             max_nodes=group.max_nodes,
             paused="pausedUntil" in status,
             ready=problem is None and "pausedUntil" not in status,
-            limited=bool(orders.denied),
+            limited=orders.limited,
         )
         if status == self._written or not around.lead.leading or now < self._status_at:
             return

@@ -314,7 +314,7 @@ def test_a_device_that_was_freed_serves_one_lock_before_the_queue_gets_to_it():
     world.want("g")
     world.release(first)
     before, plan = world.engine.fingerprint(), world.plan()
-    assert (plan.nodes.total(), plan.expected, len(plan.served)) == (2, {"node-a"}, 5)
+    assert (plan.nodes.total(), set(plan.expected), len(plan.served)) == (2, {"node-a"}, 5)
     assert world.engine.fingerprint() == before
 
 
@@ -324,7 +324,7 @@ def test_a_device_whose_taint_is_too_young_counts():
     world.boot("node-a")
     world.wait(2)
     plan = world.plan()
-    assert (world.locks(), plan.expected, plan.nodes.total()) == ({}, {"node-a"}, 1)
+    assert (world.locks(), set(plan.expected), plan.nodes.total()) == ({}, {"node-a"}, 1)
 
 
 def test_pods_that_are_placed_or_deleted_between_the_steps_do_not_count():
@@ -359,7 +359,29 @@ def test_a_gang_asks_for_the_nodes_that_the_existing_ones_leave_missing():
     world = Scaling(node_group(), *machine("node-a"), *gang(5, *"abcde"))
     world.wait(10)
     plan = world.plan()
-    assert (world.locks(), plan.expected, plan.nodes.total()) == ({}, {"node-a"}, 2)
+    assert (world.locks(), set(plan.expected), plan.nodes.total()) == ({}, {"node-a"}, 2)
+
+
+@pytest.mark.parametrize(("needed", "nodes", "limited"), [(4, 3, False), (5, 0, True)])
+def test_a_gang_asks_only_if_enough_members_fit_within_the_maximum(needed, nodes, limited):
+    world = emptied(node_group(maxNodes=2))
+    world.show(*gang(needed, *"abcde"))
+    world.wait(10)
+    plan = world.plan()
+    needs = plan.groups["nics"]
+    assert (len(needs.nodes), needs.limited, needs.pods, plan.nodes.total()) == (nodes, limited, 5, 3)
+
+
+def test_a_node_that_has_come_for_a_gang_and_lacks_a_driver_leaves_the_gang_within_the_maximum():
+    world = emptied(node_group(maxNodes=2))
+    world.show(*gang(4, *"abcd"))
+    world.wait(10)
+    world.steer()
+    world.boot("n1", taints=[{"key": "starting", "effect": "NoSchedule"}])
+    assert len(world.wishes()) == 2
+    world.bind_ask("n1")
+    world.steer()
+    assert (len(world.wishes()), len(world.asks()), world.kept()) == (2, 1, {"n1"})
 
 
 SECOND_CHOICE = [{"name": name, "deviceClassName": o.CLASS} for name in ("first", "second")]

@@ -96,7 +96,7 @@ def test_ask_pods_go_with_the_waiting_pods():
 
 def test_the_maximum_counts_nodes_and_ask_pods_also_after_a_restart():
     world = asking("abcdefg", maxNodes=2)
-    assert (len(world.asks()), world.steer().denied) == (2, 2)
+    assert (len(world.asks()), world.steer().limited) == (2, True)
     arrive(world, "n1")
     world.wait(10)
     world.fail_over()
@@ -146,17 +146,18 @@ def test_a_newcomer_without_a_decision_does_not_stop_the_scale_down():
 def test_a_node_without_devices_pauses_the_group_for_longer_each_time():
     world = asking("a", startupTimeoutSeconds=100)
     for failures, seconds in enumerate((100, 200, 400, 800, 800), 1):
-        arrive(world, "bare", devices=0)
+        arrive(world, bare := f"bare-{failures}", devices=0)
         world.now += 99
         assert world.steer().pause.failures == failures - 1
         world.now += 1
         orders = world.round()
-        assert (orders.failed, orders.pause) == ({"bare": False}, Pause(failures, world.now + seconds))
+        assert (orders.failed, orders.pause) == ([bare], Pause(failures, world.now + seconds))
         world.now += seconds - 1
         world.steer()
         assert (world.kept(), world.asks()) == (set(), [])
         world.now += 1
         world.steer()
+        assert bare in world.blocked()
     arrive(world, "good")
     world.wait(10)
     assert world.steer().pause == Pause()
@@ -275,3 +276,147 @@ def test_a_group_with_an_unknown_field_asks_for_nothing_and_still_releases_nodes
         world.release(name)
     world.steer()
     assert world.kept() == set()
+
+
+STAYING = {"taints": [{"key": "example.com/not-for-all", "effect": "NoSchedule"}]}
+
+
+def refused_by_its_node(world, name):
+    """A node comes that the waiting pods cannot use, although no sample says so."""
+    arrive(world, name, **STAYING)
+    world.wait(98)
+    assert (world.steer().rests, world.kept()) == ([], {name})
+    world.wait(2)
+    orders = world.round()
+    world.steer()
+    world.remove(name)
+    return orders
+
+
+def test_pods_that_do_not_use_their_node_rest_for_longer_each_time_and_the_group_goes_on():
+    world = asking("a", startupTimeoutSeconds=100)
+    for seconds in (100, 200, 400, 800, 800):
+        orders = refused_by_its_node(world, f"n-{world.now}")
+        assert [(rest.pod.meta.name, rest.until - world.now) for rest in orders.rests] == [("a-0", seconds)]
+        assert (orders.failed, orders.pause) == ([], Pause())
+        world.now += seconds - 1
+        world.steer()
+        assert (world.kept(), world.asks()) == (set(), [])
+        world.now += 1
+        world.steer()
+
+
+def test_a_rest_covers_equal_pods_but_no_others_and_ends_with_a_change_of_the_spec():
+    world = asking("a", startupTimeoutSeconds=100)
+    stale = world.plan()
+    refused_by_its_node(world, "n1")
+    assert world.round(stale).ask == []
+    world.want("a")
+    world.steer()
+    assert world.asks() == []
+    (other,) = world.want("b")
+    assert [pod.meta.name for need in world.plan().groups["nics"].nodes for pod in need.pods] == [other]
+    world.end(other)
+    world.show(node_group(generation=2))
+    world.round()
+    world.steer()
+    assert len(world.asks()) == 1
+
+
+def full_old_node(**spec):
+    """Pods without claims have the CPU of the only node, and a pod with a claim waits."""
+    world = Scaling(node_group(autoscaler="ClusterAutoscaler", **spec), *machine("old"))
+    world.show(o.pod("plain", resourceClaims=[], nodeName="old", **o.cpu("7")))
+    world.names = world.want("a", **o.cpu("2"))
+    return world
+
+
+def test_an_old_node_is_blocked_before_the_ask_pod_and_only_while_one_fits_there():
+    world = full_old_node()
+    world.steer()
+    assert [name for _, name in world.writes] == ["nics-block-old", *world.asks()]
+    world.want("b", nodeSelector={ZONE: "elsewhere"})
+    world.end(world.names[0])
+    world.steer()
+    assert (len(world.asks()), world.blocked(), world.kept()) == (1, set(), set())
+
+
+def test_an_ask_pod_that_gets_to_an_old_node_all_the_same_is_replaced():
+    world = full_old_node(startupTimeoutSeconds=100)
+    world.steer()
+    world.gone("Pod", "nics-block-old", NAMESPACE)
+    world.bind_ask("old")
+    world.steer()
+    world.wait(100)
+    orders = world.steer()
+    assert (len(world.asks()), world.blocked(), world.kept()) == (1, {"old"}, set())
+    assert orders.pause == Pause()
+
+
+def test_a_blocked_node_that_gets_a_holder_is_kept_and_costs_no_ask_pod():
+    world = full_old_node()
+    world.steer()
+    world.writes.clear()
+    world.want("b")
+    world.steer()
+    assert world.writes == [("create", "nics-keep-old"), ("delete", "nics-block-old")]
+
+
+def test_a_new_node_whose_cpu_others_have_taken_is_replaced_at_once():
+    world = asking("a", pod=o.cpu("2"), autoscaler="ClusterAutoscaler")
+    arrive(world, "n1", devices=0)
+    world.show(o.pod("plain", resourceClaims=[], nodeName="n1", **o.cpu("7")))
+    world.boot("n1")
+    world.wait(10)
+    world.steer()
+    assert (len(world.asks()), world.blocked(), world.kept()) == (1, {"n1"}, set())
+
+
+def test_a_new_node_stays_for_a_resource_that_a_plugin_has_not_announced_yet():
+    gpu = {"example.com/gpu": "1"}
+    needy = {"containers": [{"name": "main", "resources": {"requests": gpu}}]}
+    world = Scaling(node_group(autoscaler="ClusterAutoscaler"), *machine("old", devices=3, allocatable=gpu))
+    world.show(o.pod("plain", resourceClaims=[], nodeName="old", **needy))
+    world.want("a", **needy)
+    world.steer()
+    arrive(world, "n1")
+    world.wait(10)
+    world.steer()
+    assert (world.kept(), world.asks()) == ({"n1"}, [])
+
+
+def test_the_room_that_a_bound_ask_pod_takes_causes_no_second_ask_pod():
+    world = asking("a", pod=o.cpu("5"))
+    world.want("b", **o.cpu("1"))
+    arrive(world, "n1")
+    assert [name for verb, name in world.writes if verb == "create"][1:] == ["nics-keep-n1"]
+
+
+def test_a_node_that_is_still_starting_is_not_blocked():
+    world = asking("a", startupTimeoutSeconds=100)
+    world.boot("slow", devices=0)
+    world.now += 200
+    world.steer()
+    assert (len(world.asks()), world.blocked()) == (1, set())
+
+
+def test_a_holder_keeps_its_node_until_its_deletion_time():
+    world = Scaling(node_group(), *machine("n1"))
+    (name,) = world.want("a")
+    world.change(("default", name), "metadata", deletionTimestamp=format_time(world.now + 30))
+    for seconds, kept in (30, {"n1"}), (1, set()):
+        world.now += seconds
+        world.steer()
+        assert world.kept() == kept
+
+
+def test_a_group_can_have_another_cut_off():
+    world = Scaling(node_group(priorityCutoff=-100), *machine("n1"))
+    world.want("a", priority=-101)
+    world.want("b", priority=-101)
+    world.want("c", priority=-101)
+    world.steer()
+    assert (world.kept(), world.asks()) == (set(), [])
+    world.want("d", priority=-100)
+    world.steer()
+    assert len(world.asks()) == 1
