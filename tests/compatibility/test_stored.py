@@ -134,7 +134,12 @@ def test_node_group():
 
 @pytest.mark.parametrize(
     "old",
-    [*load("c90b21c/crs.json")["items"][:4], load("c6aebd8/driver.json"), load("8f45d1e/node-group.json")],
+    [
+        *load("c90b21c/crs.json")["items"][:4],
+        load("c6aebd8/driver.json"),
+        load("8f45d1e/node-group.json"),
+        load("adbb6aa/node-group-paused.json")["items"][0],
+    ],
     ids=lambda old: old["kind"],
 )
 def test_the_api_server_keeps_every_field(control_plane, old):
