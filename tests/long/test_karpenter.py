@@ -178,6 +178,92 @@ def a_keep_pod_does_not_block_the_deletion_of_its_node(fleet):
     assert fleet.finish() == (2, 2)
 
 
+def one_holder(fleet, **node_pool):
+    fleet.add_node_pool(**node_pool)
+    fleet.declare()
+    fleet.run("a")
+    fleet.until_served()
+    (node,) = fleet.nodes()
+    return node
+
+
+@scenarios.add(devices=1)
+def the_holder_of_a_drained_device_gets_one_new_node(fleet):
+    node = one_holder(fleet)
+    fleet.drain_device(node)
+    fleet.until_served()
+    assert fleet.asked_on().count(node) <= 1
+    assert not fleet.events("NodeGroupPaused")
+    assert fleet.finish() == (2, 1)
+
+
+@scenarios.add(devices=1)
+def a_blocked_node_counts_as_empty_and_makes_room_at_the_limit_of_the_node_pool(fleet):
+    """If Karpenter reads claims, it keeps the node for the waiting pod: it does not see the drain."""
+    policy = {"consolidationPolicy": "WhenEmpty", "consolidateAfter": "5s", "budgets": [{"nodes": "100%"}]}
+    node = one_holder(fleet, limits={"nodes": "1"}, disruption=policy)
+    fleet.drain_device(node)
+    if fleet.reads_claims:
+        (pod,) = fleet.until("the replacement", fleet.waiting)
+        fleet.until("the nomination", lambda: node in str(fleet.events("Nominated", pod["metadata"]["name"])))
+    else:
+        fleet.until("the drained node to go", lambda: node not in fleet.nodes())
+        fleet.until_served()
+    assert fleet.finish() == (1 if fleet.reads_claims else 2, 1)
+
+
+@scenarios.add()
+def a_dead_node_goes_although_its_holder_never_ends(fleet):
+    node = one_holder(fleet)
+    fleet.hang(node)
+    fleet.until("the dead node to go", lambda: node not in fleet.nodes())
+    fleet.until_served()
+    assert fleet.finish()[0] == 2
+
+
+@scenarios.add()
+def expiry_evicts_a_holder_in_spite_of_the_keep_pod(fleet):
+    node = one_holder(fleet, nodes={"expireAfter": "90s"})
+    fleet.until("the expired node to go", lambda: node not in fleet.nodes())
+    assert fleet.evictions == 1
+    fleet.finish()
+
+
+@scenarios.add()
+def expiry_waits_for_a_holder_that_has_the_annotation_itself(fleet):
+    node = one_holder(fleet, nodes={"expireAfter": "90s"})
+    fleet.cluster.kubectl("annotate", "pods", "--all", "-n", fleet.name, "karpenter.sh/do-not-disrupt=true")
+    fleet.until("the expiry", lambda: "deletionTimestamp" in fleet.node_claims()[0]["metadata"])
+    fleet.stays("the holder runs", lambda: fleet.used() == {node}, 30)
+    assert fleet.finish() == (1, 0)
+
+
+def two_drifted_nodes(fleet, **nodes):
+    """To Karpenter, the holder of one node seems to fit on the other."""
+    fleet.add_node_pool(nodes=nodes)
+    fleet.declare()
+    fleet.run("abcd")
+    fleet.until_served()
+    fleet.drift()
+
+
+@scenarios.add(devices=3)
+def drift_waits_for_holders(fleet):
+    two_drifted_nodes(fleet)
+    fleet.stays("all pods run", lambda: len(fleet.running()) == 4, 60)
+    assert fleet.finish() == (2, 0)
+
+
+@scenarios.add(devices=3)
+def a_termination_grace_period_lets_drift_evict_only_if_karpenter_reads_claims(fleet):
+    two_drifted_nodes(fleet, terminationGracePeriod="10s")
+    if fleet.reads_claims:
+        fleet.until("an eviction", lambda: fleet.evictions)
+    else:
+        fleet.stays("all pods run", lambda: len(fleet.running()) == 4, 60)
+    assert bool(fleet.finish()[1]) == fleet.reads_claims
+
+
 @scenarios.add()
 def a_node_comes_in_the_zone_of_its_pod_and_none_for_an_unknown_zone(fleet):
     fleet.add_node_pool()

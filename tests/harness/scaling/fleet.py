@@ -90,9 +90,9 @@ class Fleet:
         found = self.status().get("conditions") or ()
         return next(((one["status"], one["reason"]) for one in found if one["type"] == kind), None)
 
-    def events(self, reason: str) -> list[Json]:
-        """The Events of the group."""
-        query = f"fieldSelector=involvedObject.name={self.name},reason={reason}"
+    def events(self, reason: str, name: str = "") -> list[Json]:
+        """The Events of an object, by default of the group."""
+        query = f"fieldSelector=involvedObject.name={name or self.name},reason={reason}"
         return list(self.cluster.request("GET", f"/api/v1/events?{query}")["items"])
 
     # -- apps ---------------------------------------------------------------------------------------

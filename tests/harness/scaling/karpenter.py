@@ -9,6 +9,7 @@ from typing import Any
 
 from e2e import build, versions
 from e2e.cluster import Cluster
+from harness.operator import MERGE
 from harness.scaling.fleet import Fleet
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, SIZES, ZONE, Machines
 
@@ -28,7 +29,7 @@ def karpenter(cluster: Cluster, *flags: str) -> Iterator[Machines]:
     argv += ["--metrics-port=0", "--health-probe-port=0", *flags]
     process = cluster.enter(argv, {"KUBECONFIG": str(cluster.kubeconfig)}, log)
     try:
-        with Machines(cluster).playing() as machines:
+        with Machines(cluster, flags).playing() as machines:
             yield machines
         assert process.poll() is None, f"Karpenter has ended:\n{log.read_text()[-5000:]}"
     finally:
@@ -57,13 +58,24 @@ def _one_of(key: str, *values: str) -> Json:
     return {"key": key, "operator": "In", "values": values}
 
 
+def _is_drifted(node_claim: Json) -> bool:
+    return any((c["type"], c["status"]) == ("Drifted", "True") for c in node_claim["status"]["conditions"])
+
+
 class KarpenterFleet(Fleet):
     """A fleet whose nodes come from a NodePool."""
 
     patience = 240.0
 
-    def add_node_pool(self, types: Sequence[str] = ("small",), launch: int = 0, **spec: Any) -> None:
-        """``launch`` is the number of seconds from Karpenter's decision to the creation of the Node."""
+    @property
+    def reads_claims(self) -> bool:
+        return "--ignore-dra-requests=false" in self._machines.flags
+
+    def add_node_pool(
+        self, types: Sequence[str] = ("small",), launch: int = 0, nodes: Json | None = None, **spec: Any
+    ) -> None:
+        """``launch`` is the number of seconds from Karpenter's decision to the creation of the Node.
+        ``nodes`` are further fields of the template."""
         meta = {"name": self.name}
         group, kind = "karpenter.kwok.sh", "KWOKNodeClass"
         delay = {"nodeRegistrationDelay": f"{launch}s"}
@@ -71,6 +83,7 @@ class KarpenterFleet(Fleet):
             "nodeClassRef": {"group": group, "kind": kind, **meta},
             "requirements": [_one_of(INSTANCE_TYPE, *types)],
             "startupTaints": [NOT_READY],  # this API server does not add it to new nodes
+            **(nodes or {}),
         }
         eager = {
             "consolidationPolicy": "WhenEmptyOrUnderutilized",
@@ -83,6 +96,19 @@ class KarpenterFleet(Fleet):
             {"apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": meta, "spec": spec},
         )
 
+    def drift(self) -> None:
+        """Change the template of the NodePool, and wait until Karpenter has noticed it on all nodes."""
+        self.census.note("the test changes the NodePool")
+        change = {"spec": {"template": {"metadata": {"annotations": {"example.com/image": "next"}}}}}
+        self.cluster.request(
+            "PATCH", f"/apis/karpenter.sh/v1/nodepools/{self.name}", change, content_type=MERGE
+        )
+        self.until("drift", lambda: all(_is_drifted(claim) for claim in self.node_claims()))
+
+    def node_claims(self) -> list[Json]:
+        path = f"/apis/karpenter.sh/v1/nodeclaims?labelSelector={POOL}={self.name}"
+        return list(self.cluster.request("GET", path)["items"])
+
     def labels(self, key: str) -> list[str]:
         """The values of a label on all nodes ever created, sorted."""
         return sorted(node["metadata"]["labels"][key] for node in list(self.census.created.values()))
@@ -90,8 +116,7 @@ class KarpenterFleet(Fleet):
     def until_empty(self) -> None:
         """Wait until there is no placeholder and no node, and no node is being launched."""
         self.until("no node", lambda: not self.nodes() and not self.placeholders())
-        launched = f"/apis/karpenter.sh/v1/nodeclaims?labelSelector={POOL}={self.name}"
-        self.until("no NodeClaim", lambda: not self.cluster.request("GET", launched)["items"])
+        self.until("no NodeClaim", lambda: not self.node_claims())
 
     def finish(self) -> tuple[int, int]:
         """End all apps and wait until their nodes are gone. Returns nodes ever created, and evictions."""
