@@ -63,7 +63,8 @@ def is_out_of_service(state: ClusterState, node: Node) -> bool:
     """Whether a node has started, and then has died or had a device drained."""
     devices = [device for pool in own_pools(state, node) if pool.affinity for device in pool.devices]
     drained = any(taint.key == CORDON.key for device in devices for taint in device.taints)
-    return drained or (bool(devices) and any(taint.key == _UNREACHABLE for taint in node.taints))
+    started = bool(devices) or any(pod.claims for pod in state.usage.load(node.name).pods.values())
+    return drained or (started and any(taint.key == _UNREACHABLE for taint in node.taints))
 
 
 def placeholders(state: ClusterState, group: NodeGroup, role: str) -> list[Pod]:
