@@ -56,7 +56,6 @@ class Autoscaled(Scaling):
         self.limited = orders.limited
         self.log += [("pause", node) for node in orders.failed]
         self.log += [("rest", rest.pod.meta.name, rest.node) for rest in orders.rests]
-        self.log += [("ask", wish) for wish in orders.ask]
         return orders
 
     def autoscale(self):
@@ -83,7 +82,10 @@ class Autoscaled(Scaling):
         return {node for pod, node in self.ran.items() if not pod.startswith(workloads.AGENT.app)}
 
     def waste(self, node):
-        waiting = {pod: self.asks_of[pod] for pod in self.waiting() if pod in self.bought[node].pods}
+        """A pod no longer waits for a node if another pod has taken its volume."""
+        taken = {self.asks_of[pod].volume for pod in self.scene().where} - {""}
+        own = (pod for pod in self.waiting() if pod in self.bought[node].pods)
+        waiting = {pod: self.asks_of[pod] for pod in own if self.asks_of[pod].volume not in taken}
         since = self.log[self.bought[node].entries :]
         return Waste(waiting, frozenset(self.scene().zones.values()), self.limited, since)
 

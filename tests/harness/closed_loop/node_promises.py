@@ -117,5 +117,8 @@ def _add_planned_nodes(played, needs, served):
         needs = [need for need in played.plan().groups["nics"].nodes if zones_of(need.wish.nodes)]
         if not any(played.asks_of[pod.meta.name] in left for need in needs for pod in need.pods):
             break
+    # A volume for one pod goes to the first of its pods that finds a node, whichever the plan had.
+    taken = {played.asks_of[pod].volume for pod in played.ran.keys() - before if pod in played.asks_of}
+    left = [ask for ask in left if not (ask.volume and ask.volume in taken)]
     gangs = all(ask.gang for ask in left)
     require(not left, "a gang with planned nodes starts" if gangs else "pods with planned nodes run", left)

@@ -68,6 +68,10 @@ class Troubled(Cluster):
             self.delete(pod)
             self.ends_at[pod] = float("inf")
 
+    def deploy(self, ask, replicas=1):
+        """The model's kube-scheduler does not preempt for a gang, and expendable pods would invite that."""
+        return super().deploy(ask._replace(preempts=False) if ask.gang else ask, replicas)
+
     def admit(self, pod):
         if self.limit_range:
             pod["spec"]["containers"][0]["resources"].setdefault("requests", {})["memory"] = "16Mi"
