@@ -82,10 +82,11 @@ class Autoscaled(Scaling):
         return {node for pod, node in self.ran.items() if not pod.startswith(workloads.AGENT.app)}
 
     def waste(self, node):
-        """A pod no longer waits for a node if another pod has taken its volume."""
+        """A pod no longer waits for a node if another pod has taken its volume, or its gang lacks a pod."""
+        alive = Counter(self.asks_of.values())
         taken = {self.asks_of[pod].volume for pod in self.scene().where} - {""}
-        own = (pod for pod in self.waiting() if pod in self.bought[node].pods)
-        waiting = {pod: self.asks_of[pod] for pod in own if self.asks_of[pod].volume not in taken}
+        own = {pod: self.asks_of[pod] for pod in self.waiting() if pod in self.bought[node].pods}
+        waiting = {pod: ask for pod, ask in own.items() if ask.volume not in taken and alive[ask] >= ask.gang}
         since = self.log[self.bought[node].entries :]
         return Waste(waiting, frozenset(self.scene().zones.values()), self.limited, since)
 

@@ -102,6 +102,15 @@ def test_mistyped_selectors_do_not_keep_the_last_place(priority, patience):
     assert settled(cluster) == (1, {"x", "y"})
 
 
+def test_a_gang_gets_no_node_until_it_has_places_for_all():
+    cluster = held(most=3)
+    cluster.deploy(app("x", zone="typo", priority=1000))
+    cluster.deploy(app("y", cpu=5, gang=2, controller=""), 2)
+    cluster.wait(TIMEOUT - TICK)
+    assert (cluster.bought, cluster.limited) == ({}, True)
+    assert settled(cluster) == (2, {"x"})
+
+
 def test_the_last_place_goes_to_the_most_important_pod():
     cluster = held(most=2)
     cluster.deploy(app("b"))

@@ -11,6 +11,7 @@ from sharing_affinity.engine.scaling.constraints import Required, one_of
 from sharing_affinity.engine.scaling.offers import Lock, Offers
 from sharing_affinity.engine.scaling.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.scaling.samples import Sample
+from sharing_affinity.engine.state.pod_groups import GroupKey
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.nodes.domains import ZONE
@@ -34,6 +35,7 @@ class PlannedNode:
     ledger: Ledger
     pods: list[Pod] = field(default_factory=list)
     amounts: dict[PodKey, list[tuple[str, int]]] = field(default_factory=dict)
+    gang: GroupKey | None = None
 
     def requests(self) -> dict[str, int]:
         total: dict[str, int] = {}

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import partial
+from itertools import product
 from typing import Final, TypeVar
 
 from sharing_affinity.api import Pod
@@ -38,6 +39,7 @@ from sharing_affinity.engine.scaling.unseen import Unseen
 from sharing_affinity.engine.scaling.waiting import Party, first_waiting, parties, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import TooManySignatures
+from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.nodes.domains import ZONE
 
 T = TypeVar("T")
@@ -134,6 +136,9 @@ class _Packing:
         spare = sum(pod.key in nodes or not still_waits(self._state, pod) for pod in gang) - needed
         beyond = {group: group.beyond_maximum(nodes) for group in self._groups.values()}
         if spare >= sum(beyond.values()):
+            for group, key in product(self._groups.values(), list(nodes)[:needed]):
+                if key in group.nodes.of:
+                    group.nodes.of[key].gang = group_key(gang[0])
             return
         for name in existing_nodes.planned.keys() & nodes.values():
             existing_nodes.withdraw(name, nodes)
@@ -232,7 +237,7 @@ class _Packing:
         for planned in group.nodes.all:
             requests = planned.requests()
             wish = Wish(as_selector((planned.required,)), requests if sized else {})
-            need = Need(wish, planned.sample.room(), tuple(planned.pods), requests)
+            need = Need(wish, planned.sample.room(), tuple(planned.pods), requests, planned.gang)
             self._serve(needs, need, planned.driver)
             yield
         for kind in group.unseen.kinds.values():

@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Container, Iterable, Sequence
-from operator import itemgetter
+from collections.abc import Iterable
 from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.node_groups import Pause
-from sharing_affinity.api.placeholders import Wish
 from sharing_affinity.engine.scaling.scale_up import Need
-from sharing_affinity.engine.types import PodKey
 
 _DOUBLINGS: Final = 3
 _NEVER: Final = Pause()
 
 Rank = tuple[float, int, bool]
-_LAST: Final[Rank] = float("inf"), 0, False
 
 
 def longer(before: Pause, timeout: int, now: float) -> Pause:
@@ -44,27 +39,9 @@ class Rests:
         failed = max(self._of(pod).until for pod in need.pods) if self._by_uid else 0.0
         return failed, -need.pods[0].priority, need.requests is None
 
-    def displace(
-        self,
-        asked: Iterable[tuple[Need, Pod]],
-        denied: Sequence[Need],
-        overdue: Container[PodKey],
-        now: float,
-    ) -> dict[PodKey, Wish]:
-        """Choose the ask pods that give their place to a more urgent need. ``denied`` is sorted by rank.
-
-        An ``overdue`` one gives way to any other wish. Its pods do not rest, but go behind all others.
-        """
-        ranked = ((_LAST if pod.key in overdue else self.rank(need), need, pod) for need, pod in asked)
-        left, swaps = [(self.rank(need), need) for need in denied], {}
-        for rank, need, pod in sorted(ranked, key=itemgetter(0), reverse=True):
-            better = range(bisect_left(left, rank, key=itemgetter(0)))
-            if (index := next((i for i in better if left[i][1].wish != need.wish), None)) is not None:
-                _, other = left.pop(index)
-                swaps[pod.key] = other.wish
-                if pod.key in overdue:
-                    self._by_uid |= {one.meta.uid: Pause(self._of(one).failures, now) for one in need.pods}
-        return swaps
+    def send_back(self, pods: Iterable[Pod], now: float) -> None:
+        """Rank pods behind all others, without a rest."""
+        self._by_uid |= {pod.meta.uid: Pause(self._of(pod).failures, now) for pod in pods}
 
     def forget(self, before: float, waiting: Iterable[Pod]) -> None:
         """Forget the rests that ended long ago, unless their pods still wait."""

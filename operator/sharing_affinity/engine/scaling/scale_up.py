@@ -10,6 +10,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.placeholders import Wish
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.engine.state.pod_groups import GroupKey
 from sharing_affinity.engine.types import PodKey
 
 
@@ -22,6 +23,8 @@ class Need(NamedTuple):
     pods: tuple[Pod, ...]
     requests: Amounts | None
     """What the pods take of the node. None: the group has not had such a node."""
+    gang: GroupKey | None = None
+    """The gang that cannot start without this node."""
 
 
 @dataclass(slots=True)

@@ -47,6 +47,7 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.scaling.fleet import Fleet
 from sharing_affinity.engine.scaling.group_nodes import is_leaving
 from sharing_affinity.engine.scaling.missing import Missing, fits
+from sharing_affinity.engine.scaling.places import share_out
 from sharing_affinity.engine.scaling.rests import Rests, longer
 from sharing_affinity.engine.scaling.scale_up import GroupNeeds, ScaleUp
 from sharing_affinity.nodes.fit import untolerated
@@ -229,7 +230,7 @@ class Steering:
         return released
 
     def _ask(self, review: _Review) -> list[Pod]:
-        """Give the places below the maximum to the most urgent needs. Returns the ask pods that stay."""
+        """Create and delete ask pods, within the maximum. Returns the ask pods that stay."""
         fleet, needs, expected, missing, orders, now, whole = review
         group = fleet.group
         held, counted = fleet.nodes.keys() - fleet.unused.keys(), needs.held | expected.keys()
@@ -252,14 +253,15 @@ class Steering:
         del asks[most:]
         unseen = {pod.node_name for pod in fleet.asks if pod.node_name} - fleet.nodes.keys() - fleet.strangers
         room = group.max_nodes - len(fleet.nodes) - len(unseen) - len(asks)
-        orders.ask, denied = [need.wish for need in unasked[: max(0, room)]], unasked[max(0, room) :]
-        orders.limited = needs.limited or bool(denied)
         overdue = {pod.key for pod in asks if _age(pod, now) >= group.startup_timeout}
+        places = share_out(room, unasked, asked[:most], overdue, self.rests)
+        for key in overdue & places.displaced.keys():
+            self.rests.send_back(places.displaced[key].pods, now)
+        orders.ask = [need.wish for need in places.granted]
+        orders.limited = needs.limited or len(unasked) > max(0, room)
         orders.overdue = next((pod.meta.name for pod in asks if pod.key in overdue), "")
-        swaps = self.rests.displace(asked[:most], denied, overdue, now) if denied and room >= 0 else {}
-        orders.delete += [pod for pod in asks if pod.key in swaps]
-        orders.ask += swaps.values()
-        asks = [pod for pod in asks if pod.key not in swaps]
+        orders.delete += [pod for pod in asks if pod.key in places.displaced]
+        asks = [pod for pod in asks if pod.key not in places.displaced]
         orders.pending = len(asks)
         return asks
 
