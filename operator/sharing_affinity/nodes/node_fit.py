@@ -40,6 +40,11 @@ class NodeFit:
     def neighbours(self) -> Neighbours:
         return self._population.neighbours(self.pod)
 
+    @cached_property
+    def has_neighbours(self) -> bool:
+        """Whether required affinity or spreading can keep the pod off a node."""
+        return self._population.concerns(self.pod) and self.neighbours.matter
+
     def of(self, pod: Pod) -> NodeFit:
         """The filters of an equal pod, as the population is now."""
         return NodeFit(pod, self._population, self._allocations) if self._population.concerns(pod) else self
@@ -65,7 +70,7 @@ class NodeFit:
 
     def beside(self, node: Node, load: Load | None = None, evicted: Collection[Pod] = ()) -> Finding | None:
         """Why the pod cannot run beside the pods of a node, or beside ``load`` without the ``evicted``."""
-        if self.neighbours.matter and (reason := self.neighbours.reason(node, evicted)) is not None:
+        if self.has_neighbours and (reason := self.neighbours.reason(node, evicted)) is not None:
             self.looks_around = True
             return reason
         load = load or self._population.usage.load(node.meta.name)

@@ -65,7 +65,7 @@ class Autoscaled(Scaling):
         for pod in self.engine.fleet("nics", NAMESPACE).asks:
             if not pod.node_name and (zones := zones_of(pod.node_affinity)):
                 if not (node := self._node_for(pod, zones)):
-                    node = self._buy(pod, zones[0], plan.groups["nics"].nodes, before)
+                    node = self._buy(pod, zones[0], plan, before)
                 elif not self._seems_to_start(node):
                     self.log.append(("swallow", node))
                 self.change(pod.key, "spec", nodeName=node)
@@ -108,11 +108,11 @@ class Autoscaled(Scaling):
         free = (node for node, zone in scene.zones.items() if node not in taken and zone in zones)
         return next((node for node in free if not wanted or used[node] + wanted <= workloads.CPUS), "")
 
-    def _buy(self, ask, zone, needs, blank):
+    def _buy(self, ask, zone, plan, blank):
         """Add a node. It is for the pods of a need that has no unused node yet, or for none."""
-        unused = self.named("Node").keys() - self.used() - self.dead - self.drained
+        unused = self.named("Node").keys() - self.used() - self.dead - self.drained - plan.expected.keys()
         provided = [purchase.pods for node, purchase in self.bought.items() if node in unused]
-        needs = sorted(needs, key=lambda need: need.wish.mark() != ask.labels[WISH_LABEL])
+        needs = sorted(plan.groups["nics"].nodes, key=lambda need: need.wish.mark() != ask.labels[WISH_LABEL])
         purchases = (
             blank._replace(
                 pods=frozenset(pod.meta.name for pod in need.pods), known=need.requests is not None

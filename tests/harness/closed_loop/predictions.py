@@ -30,7 +30,7 @@ def of_lock_plan(cluster, plan):
     def fits(closed, victims):
         holders = scene.holders(plan.node, closed)
         gone = holders & ({*victims} | scene.ending) if plan.evicts else holders
-        joining = cluster.waiting() if plan.evicts else [waiter]
+        joining = {*cluster.waiting()} - gone if plan.evicts else [waiter]
         after = scene.without(gone, {claim for pod in joining for claim in scene.asks[pod].claims(pod)})
         return after.without(preempted, after.held).fits([waiter], plan.node, closed)
 

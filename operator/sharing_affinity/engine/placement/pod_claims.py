@@ -397,8 +397,7 @@ def likeness(state: ClusterState, key: PodKey) -> Hashable:
         if state.allocation_of(claim) is not None or has_history:
             wanted.append(claim.meta.uid)
         else:
-            requests = tuple((r.name, tuple(map(_contents, r.alternatives()))) for r in claim.requests)
-            wanted.append((requests, claim.constraints, claim.configs, claim.only_joins))
+            wanted.append((shape_of(claim), claim.configs))
     # Most labels matter to no constraint, such as the index of a pod in a Job.
     selected = label_names((*pod.pod_affinity, *pod.pod_anti_affinity)) | label_names(pod.spread)
     selected |= state.usage.repelled_labels.keys()
@@ -409,6 +408,12 @@ def likeness(state: ClusterState, key: PodKey) -> Hashable:
         frozenset((name, value) for name, value in pod.labels.items() if name in selected), tuple(wanted),
         pod.features, pod.storage, pod.storage.ephemeral and key,
     )  # fmt: skip
+
+
+def shape_of(claim: Claim) -> Hashable:
+    """A value that is equal for claims that differ only in their configs."""
+    requests = tuple((r.name, tuple(map(_contents, r.alternatives()))) for r in claim.requests)
+    return requests, claim.constraints, claim.only_joins
 
 
 def _contents(alternative: tuple[str, RequestSpec]) -> Hashable:

@@ -27,7 +27,7 @@ class ExistingNodes:
 
     def __init__(self, state: ClusterState, placer: Placer, population: Population, now: float) -> None:
         self.state, self._placer, self.population = state, placer, population
-        self._soon = now + max(state.options.cool_down, state.options.fence_settle)
+        self._soon = state.soon(now)
         self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
         self._unfit: dict[Hashable, set[str]] = {}
         """The nodes that failed the filters, by what these filters read of a pod."""

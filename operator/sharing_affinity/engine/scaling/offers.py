@@ -106,13 +106,13 @@ def _try_samples(
         e: sample_devices.search(pod_claims, e) for e in dict.fromkeys(s.equipment for s in candidates)
     }
     offers.unmatched = not any(search is None or search.matches for search in searches.values())
-    alone = {e: search.run(sample_devices.ledger(e)) if search else None for e, search in searches.items()}
+    alone = {e: search and search.after(0) for e, search in searches.items()}
     refusing = []
     for sample in candidates:
         search, holds = searches[sample.equipment], alone[sample.equipment]
         if search is None or not holds or offers.fit.fixed(sample.node):
             refusing.append(sample)
-        elif (short := offers.fit.shortage(sample.node, sample.load())) is None:
+        elif (short := offers.fit.shortage(sample.node, sample.load)) is None:
             required = first_met(sample.node.labels, offers.constraints) or frozenset()
             offers.by_sample[sample] = Offer(required, search, holds)
         elif offers.group.sizes_nodes and short.cause is Cause.INSUFFICIENT:

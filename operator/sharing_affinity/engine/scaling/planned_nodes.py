@@ -36,6 +36,8 @@ class PlannedNode:
     pods: list[Pod] = field(default_factory=list)
     amounts: dict[PodKey, list[tuple[str, int]]] = field(default_factory=dict)
     gang: GroupKey | None = None
+    only: DeviceSearch | None = None
+    """The search of its pods, while all are equal."""
 
     def requests(self) -> dict[str, int]:
         total: dict[str, int] = {}
@@ -73,7 +75,11 @@ class PlannedNodes:
         fit, offer = offers.fit.of(pod), offers.by_sample[planned.sample]
         if fit.reason(planned.node) or not _zone(fit, planned.node) <= planned.required:
             return False
-        if (holds := (search or offer.search).run(planned.ledger)) is not None:
+        if search is None and planned.only is offer.search:
+            holds = offer.search.after(len(planned.pods))
+        elif (holds := (search or offer.search).run(planned.ledger)) is not None:
+            planned.only = None
+        if holds is not None:
             planned.required |= offer.required
             self._put(pod, fit, planned, holds)
         return holds is not None
@@ -88,7 +94,9 @@ class PlannedNodes:
             if (fit := offers.fit.of(pod)).reason(node) is None:
                 ledger = self._sample_devices.ledger(sample.equipment)
                 required, driver = offer.required | _zone(fit, node), offer.holds[0][0][0]
-                planned = PlannedNode(len(self.all), sample, node, required, driver, ledger)
+                planned = PlannedNode(
+                    len(self.all), sample, node, required, driver, ledger, only=offer.search
+                )
                 self.all.append(planned)
                 self._clean[planned] = 0
                 self._put(pod, fit, planned, offer.holds)
@@ -124,5 +132,5 @@ class PlannedNodes:
 
 def _zone(fit: NodeFit, node: Node) -> Required:
     """Require the zone of a node if the neighbours of a pod make it matter."""
-    matters = fit.neighbours.matter and ZONE in node.labels and looks_beyond_host(fit.pod, fit.neighbours)
+    matters = fit.has_neighbours and ZONE in node.labels and looks_beyond_host(fit.pod, fit.neighbours)
     return one_of(ZONE, [node.labels[ZONE]]) if matters else frozenset()

@@ -237,7 +237,7 @@ class _Packing:
         for planned in group.nodes.all:
             requests = planned.requests()
             wish = Wish(as_selector((planned.required,)), requests if sized else {})
-            need = Need(wish, planned.sample.room(), tuple(planned.pods), requests, planned.gang)
+            need = Need(wish, planned.sample.room, tuple(planned.pods), requests, planned.gang)
             self._serve(needs, need, planned.driver)
             yield
         for kind in group.unseen.kinds.values():

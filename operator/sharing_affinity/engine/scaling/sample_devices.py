@@ -2,33 +2,48 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Abort, NodeError, Problem, Search
-from sharing_affinity.api import Claim, Node, Pod, names
+from sharing_affinity.api import Claim, KeyMap, Node, Pod, names
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
 from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
-from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims, shape_of
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.scaling.samples import Equipment, Sample, renamed
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.extraction import ClaimError, SliceError
+from sharing_affinity.extraction import ClaimError, Extracted, SliceError
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 
 _MAX_STEPS: Final = 10_000
 """Maximum number of devices to try on one planned node."""
 _NOW: Final = 0.0
 
+_Holds = list[tuple[DeviceId, Hold]]
 
-class DeviceSearch(NamedTuple):
-    """What a pod needs of one equipment: the operator's claims, then kube-scheduler's."""
+
+class _Filling(NamedTuple):
+    """How equal pods fill a new node: the holds of each, as far as they were searched."""
 
     problems: tuple[Problem, ...]
+    ledger: Ledger
+    pods: list[_Holds | None]
+
+
+class DeviceSearch(NamedTuple):
+    """What a pod needs of one equipment: the operator's claims, then kube-scheduler's.
+
+    If all requests have the same ``keys``, pods with other values share the ``filling``.
+    """
+
+    problems: tuple[Problem, ...]
+    filling: _Filling
+    keys: KeyMap
 
     @property
     def matches(self) -> bool:
@@ -36,16 +51,37 @@ class DeviceSearch(NamedTuple):
         requests = (request for problem in self.problems for claim in problem.requests for request in claim)
         return all(any(leaf.candidates for leaf in request) for request in requests)
 
-    def run(self, ledger: Ledger) -> list[tuple[DeviceId, Hold]] | None:
+    def run(self, ledger: Ledger) -> _Holds | None:
         """Find devices beside the holders of a planned node. Those of affinity pools come first."""
-        holds: list[tuple[DeviceId, Hold]] = []
-        with suppress(NodeError, Abort):
-            for problem in self.problems:
-                if (solution := Search(problem, ledger).run()) is None:
-                    return None
-                holds += tentative_holds(problem.claims, solution)
+        return _search(self.problems, ledger)
+
+    def after(self, equals: int) -> _Holds | None:
+        """As :meth:`run`, on a node that has only this many equal pods."""
+        problems, ledger, pods = self.filling
+        while len(pods) <= equals:
+            pods.append(_search(problems, ledger))
+            ledger.place(str(len(pods)), pods[-1] or ())
+        if (holds := pods[equals]) is None or problems is self.problems:
             return holds
-        return None
+        return [(device, replace(hold, keys=self.keys) if hold.keys else hold) for device, hold in holds]
+
+
+def _search(problems: Sequence[Problem], ledger: Ledger) -> _Holds | None:
+    holds: _Holds = []
+    with suppress(NodeError, Abort):
+        for problem in problems:
+            if (solution := Search(problem, ledger).run()) is None:
+                return None
+            holds += tentative_holds(problem.claims, solution)
+        return holds
+    return None
+
+
+def _only_keys(problems: Sequence[Problem]) -> KeyMap:
+    """The keys that all requests have on all devices. Empty: there are others, too."""
+    first, *others = problems[0].keys.values() or (None,)
+    alike = len(problems) == 1 and not problems[0].preferred and all(other == first for other in others)
+    return first.keys if alike and isinstance(first, Extracted) else ()
 
 
 class _Loaded(NamedTuple):
@@ -62,6 +98,7 @@ class SampleDevices:
         self._state = state = ClusterState(options, real.extractions, real.selectors)
         self._real, self._reader = real, ClaimReader(state)
         self._loaded: dict[Equipment, _Loaded] = {}
+        self._fillings: dict[Hashable, _Filling] = {}
         state.classes.update(real.classes)
         state.pool_cache.drivers.update(real.pool_cache.drivers)
         for rule in real.pool_cache.rules.values():
@@ -124,4 +161,9 @@ class SampleDevices:
                 problems.append(ordinary_problem(state, others, node))
         except NodeError:
             return None
-        return DeviceSearch(tuple(problem._replace(max_steps=_MAX_STEPS) for problem in problems))
+        bounded = tuple(problem._replace(max_steps=_MAX_STEPS) for problem in problems)
+        keys = () if equipment.held else _only_keys(bounded)
+        shape = (equipment, *map(shape_of, pod_claims.ours)) if keys else object()
+        if shape not in self._fillings:
+            self._fillings[shape] = _Filling(bounded, self.ledger(equipment), [])
+        return DeviceSearch(bounded, self._fillings[shape], keys)

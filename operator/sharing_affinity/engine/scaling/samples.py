@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Final, TypeVar
 
 from sharing_affinity.api import MetadataSlice, Node, Pod, ResourceSlice
@@ -50,7 +51,7 @@ class Equipment:
     devices: int
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, eq=False)
 class Sample:
     """A node as it is when it has just started. ``origin`` is the UID of the real one."""
 
@@ -65,15 +66,17 @@ class Sample:
         names = ((pod, replace(pod.meta, name=f"{pod.meta.name} on {name}")) for pod in self.overhead)
         return renamed(self.node, name), [replace(pod, meta=meta, node_name=name) for pod, meta in names]
 
+    @cached_property
     def load(self) -> Load:
         load = Load()
         for pod in self.overhead:
             load.add(pod)
         return load
 
+    @cached_property
     def room(self) -> Amounts:
         """The resources that the overhead leaves."""
-        return room_beside(self.node, self.load())
+        return room_beside(self.node, self.load)
 
 
 def renamed(node: Node, name: str) -> Node:
