@@ -241,11 +241,11 @@ class Cluster(Autoscaled):
         return True
 
     def _note_failure(self, plan):
-        """Evictions are in vain only if the node is lost, or if a later pod takes the place."""
+        """Evictions are in vain only if the node is lost or drained, or if a later pod takes the place."""
         self.log.append(("fail", plan.pod[1]))
         priority = self.asks_of[plan.pod[1]].priority
         later = any(born >= plan.since and theirs > priority for born, theirs in self.born.values())
-        if not later and plan.node not in self.lost:
+        if not later and plan.node not in self.lost | self.dead | self.drained:
             raise Broken("no pod is evicted in vain", (plan, self.events[-1]))
 
     def obey(self, order):

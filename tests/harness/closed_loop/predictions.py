@@ -81,7 +81,7 @@ def _could_preempt(cluster, waiter):
         shares = len(users) > 1 or (users and own.controller)
         return cluster.options.lock_preemption == "evict" and own.wants and not own.gang and not shares
 
-    for node in scene.zones:
+    for node in scene.zones.keys() - cluster.drained:
         here = lower.intersection(scene.pods_on(node))
         able = sorted(filter(is_evictable, here))
         rivals = (p for p in cluster.engine.plans() if p.node == node and p.pod[1] != waiter)
