@@ -46,8 +46,10 @@ def _with_coming_pods(cluster, waiter):
     scene = cluster.scene()
     scene.where.update((plan.pod[1], plan.node) for plan in cluster.engine.plans() if plan.evicts)
     for pod in cluster.waiting():
-        own = (claim for claim, want in scene.asks[pod].claims(pod).items() if not want.name)
-        scene.where.update((pod, scene.held[claim].node) for claim in own if claim in scene.held)
+        for claim, want in scene.asks[pod].claims(pod).items():
+            users = [user["name"] for user in cluster.status_of(claim).get("reservedFor", ())]
+            if claim in scene.held and (pod in users or not want.name):
+                scene.where[pod] = scene.held[claim].node
     scene.where.pop(waiter, None)
     return scene
 
@@ -138,6 +140,8 @@ def of_commands(cluster):
     played.run()
     if any(entry[0] == "end" for entry in played.log[len(cluster.log) :]):
         return  # the operator reviews plans ten times a second, so which pod finds the device open is a race
+    if any(played.asks_of[pod].spreads for pod in played.nominated):
+        return  # its next replica waits for this bind, and other pods may pass meanwhile
     true = {pod: played.ran.get(pod) or played.nominated.get(pod) for pod in pods}
     predicted, found = (Counter((cluster.asks_of[pod].app, on[pod]) for pod in pods) for on in (nodes, true))
     require(predicted == found, "simulate comes true", predicted - found, found - predicted)

@@ -3,7 +3,9 @@
 import pytest
 from harness.closed_loop import predictions
 from harness.closed_loop.cluster import TICK, Cluster
-from harness.closed_loop.workloads import PLAIN, Ask, Machine, Want
+from harness.closed_loop.workloads import PLAIN, SHARED, Ask, Machine, Want
+
+from sharing_affinity.api.findings import Cause
 
 ONE_DEVICE = Machine({"eth0": 0})
 IMPORTANT = Ask("important", (Want("b"),), cpu=4, priority=1000)
@@ -159,3 +161,19 @@ def test_another_partition_does_not_take_the_counters_that_were_freed():
     )
     start(cluster, IMPORTANT._replace(wants=(Want("b", count=2),)))
     assert outcome(cluster) == [["important"], ["quick", "slow"], []]
+
+
+def test_a_replica_whose_spreading_counts_on_a_waiter_is_placed_after_it():
+    cluster = running(Ask("holder", (Want("a"),), grace=25, controller=""))
+    cluster.add_node("b")
+    start(cluster, Ask("web", (Want("b"),), priority=100, spreads=True), 3)
+    assert cluster.decide(cluster.waiting()[-1]).finding == Cause.EARLIER_BINDS()
+    assert outcome(cluster) == [["web"] * 3, ["holder"], []]
+    assert [entry for entry in cluster.log if entry[0] in ("refuse", "clear")] == []
+
+
+def test_simulate_knows_that_kube_scheduler_does_not_count_the_waiter():
+    sharing = Ask("sharing", (SHARED[0],), cpu=3, priority=1000)
+    cluster = running(sharing, Ask("holder", (Want("c"),), cpu=0, grace=25), IMPORTANT, machine=PLAIN)
+    cluster.create(sharing)
+    predictions.of_commands(cluster)

@@ -1,10 +1,13 @@
 """Holds a pod back while its node is right only if earlier pods are bound first.
 
 kube-scheduler checks required spread and affinity against the pods that it has placed, in its own order. It
-refuses the second pod of a zone while the first pod of another zone is still in its queue.
+refuses the second pod of a zone while the first pod of another zone is still in its queue, or waits for
+its victims.
 """
 
 from __future__ import annotations
+
+from math import inf
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause
@@ -18,11 +21,16 @@ from sharing_affinity.nodes import namespaces_around
 def wait(attempt: Attempt, node: Node) -> NotServed | None:
     """Return the answer for a pod that has to wait. A group is bound together, so its pods never wait."""
     state, pod = attempt.state, attempt.pod
-    if not attempt.neighbours.matter or not state.options.bind_wait or pod.group:
+    if not attempt.neighbours.matter or not (state.options.bind_wait or state.plans.by_pod) or pod.group:
         return None
     deadlines: list[float] = []
 
     def is_binding(key: PodKey) -> bool:
+        if state.plans.evicts_for(state.pods[key]) and not state.is_served(state.pods[key]):
+            deadlines.append(inf)  # its bind, or the end of its plan, gives a hint
+            return True
+        if not state.options.bind_wait:
+            return False
         claims = filter(None, (state.claims.get((key[0], entry.claim)) for entry in state.pods[key].claims))
         times = (parse_time(found.timestamp) for found in map(state.allocation_of, claims) if found)
         deadline = max(filter(None, times), default=0.0) + state.options.bind_wait
@@ -33,4 +41,6 @@ def wait(attempt: Attempt, node: Node) -> NotServed | None:
     if not attempt.neighbours.needs_bind(node, is_binding):
         return None
     awaited = frozenset(hints.neighbours(namespace) for namespace in namespaces_around(pod))
-    return NotServed(Reason.WAITING, Cause.EARLIER_BINDS(), awaited, min(deadlines))
+    return NotServed(
+        Reason.WAITING, Cause.EARLIER_BINDS(), awaited, until if (until := min(deadlines)) < inf else None
+    )

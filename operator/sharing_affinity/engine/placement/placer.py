@@ -188,6 +188,9 @@ class Placer:
             return None
         with WhatIf(state) as world:
             world.count(pod := state.pods[key], "")
+            for other in tuple(state.usage.load(node.name).pods.values()):
+                if state.plans.evicts_for(other) and not state.is_served(other):
+                    world.count(other, "")  # kube-scheduler does not know of a plan
             attempt = Attempt(state, self.reader, PodClaims(pod, allocated=tuple(state.claims_of(pod))), inf)
             with suppress(NotReady):  # only devices for extended resources are searched
                 if not ((attempt.fits(node) or attempt.victims(node)) and attempt.search(node)):
