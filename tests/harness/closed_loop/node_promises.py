@@ -23,13 +23,11 @@ def of_steering(cluster):
 
 
 def of_added_nodes(cluster):
-    """The first node of a kind may have room for the pods of nodes that were asked for at the same time."""
     unused = cluster.bought.keys() & cluster.named("Node").keys() - cluster.used()
     for node, waste in ({node: cluster.waste(node) for node in unused} | cluster.wasted).items():
         purchase = cluster.bought[node]
         gone = purchase.pods and not waste.waiting
         excused = gone or node in cluster.dead | cluster.drained or _was_unforeseeable(purchase, waste)
-        excused |= any(one.entries == purchase.entries and not one.known for one in cluster.bought.values())
         require(excused, "no node is added that gets no pod, unless its pods went away", node, purchase.pods)
     scene = cluster.scene()
     worth = (pod for pod, ask in scene.asks.items() if ask.wants and ask.priority >= cluster.cutoff)

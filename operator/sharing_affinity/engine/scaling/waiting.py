@@ -75,13 +75,15 @@ def _batches(state: ClusterState) -> list[Batch]:
                     pods.sort(key=lambda pod: (pod.meta.created, pod.key))
                     found.append(Batch(pods, current and answer.retry_at is None and not in_gang))
     given = {HOSTNAME, *(label for group in state.node_groups.values() for label in group.node_selector)}
-    return sorted(found, key=lambda batch: _order(batch.pods[0], given))
+    return sorted(found, key=lambda batch: _order(state, batch.pods[0], given))
 
 
-def _order(pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
+def _order(state: ClusterState, pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
     terms = pod.node_affinity.terms if pod.node_affinity is not None else ()
     labels = {*pod.node_selector, *(requirement.key for term in terms for requirement in term.expressions)}
-    return -pod.priority, -len(labels - given) - bool(pod.volumes), pod.meta.created, pod.key
+    volumes = state.population.volumes(pod)
+    tied = volumes is not None and not volumes.problem and any(volumes.affinities())
+    return -pod.priority, -len(labels - given) - tied, pod.meta.created, pod.key
 
 
 def _is_shortage(answer: Unplaced | NotServed) -> bool:

@@ -173,6 +173,15 @@ def test_constraints_go_to_the_ask_pod_and_other_pods_fill_its_node():
     assert [required(wish) for wish in world.wishes()] == [[{ZONE: ("b",)}], [{ZONE: ("c",)}]]
 
 
+def test_a_volume_that_fits_everywhere_is_no_constraint():
+    world = Scaling(node_group(), volumes.volume("data", phase="Bound"), volumes.claim("data", "data"))
+    world.remember(labels={ZONE: "a"})
+    world.remember("in-b", labels={ZONE: "b"})
+    world.want("a", volumes=volumes.mounts("data"))
+    world.want("b", nodeSelector={ZONE: "b"})
+    assert [required(wish) for wish in world.wishes()] == [[{ZONE: ("b",)}]]
+
+
 def test_a_node_with_a_rare_label_is_remembered_for_the_pods_that_need_it():
     world = Scaling(node_group(), *machine("rare", labels={"fast": "yes"}), *machine("usual", devices=3))
     world.want("a", slots="99", nodeSelector={"fast": "yes"})
