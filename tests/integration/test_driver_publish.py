@@ -166,18 +166,21 @@ def test_from_permissive_to_affinity_and_back(
     with running(driver_options(root, node, affinity=False), kubeconfig) as made:
         (devices,) = wait_for("open devices", lambda: pool_objects(installed, node)[0])
         assert "taints" not in devices["spec"]["devices"][0]
-        made.restart(affinity=True)
+        made.restart(affinity=True, fence_settle=600.0)
 
         def fenced_alone() -> bool:
             slices, metadata = pool_objects(installed, node)
             return not metadata and "taints" in slices[0]["spec"]["devices"][0]
 
         wait_for("fence without metadata", fenced_alone)
+        made.restart(fence_settle=1.0)
         second = generation(installed, node)
         made.restart(affinity=False)
-        wait_for("metadata gone", lambda: not pool_objects(installed, node)[1])
-        (devices,), _ = wait_for("open devices", lambda: pool_objects(installed, node))
-        assert "taints" not in devices["spec"]["devices"][0]
+        wait_for(
+            "open devices", lambda: "taints" not in pool_objects(installed, node)[0][0]["spec"]["devices"][0]
+        )
+        (devices,), metadata = pool_objects(installed, node)
+        assert not metadata
         assert devices["spec"]["pool"]["generation"] == second + 1
 
 

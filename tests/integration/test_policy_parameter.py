@@ -92,15 +92,21 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
         def sent(method: str) -> int:
             return sum(entry[1] == method for entry in proxy.log)
 
+        async def has_read(times: int) -> None:
+            reads = sent("GET") + times
+            async with asyncio.timeout(PATIENCE):
+                while sent("GET") < reads:  # noqa: ASYNC110 - the proxy has no event
+                    await asyncio.sleep(0.02)
+
         async with Client(Login(str(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")))) as client:
             parameter = PolicyParameter(
                 client, namespace=SYSTEM, ask=ask, blind=list, leading=lambda: leading
             )
             task = asyncio.create_task(parameter.run())
             await becomes({"nic", "all"})
-            writes, reads = sent("PATCH"), sent("GET")
-            while sent("GET") < reads + 6:  # noqa: ASYNC110 - the proxy has no event
-                await asyncio.sleep(0.02)
+            await has_read(1)  # the proxy logs a write after the server has stored it
+            writes = sent("PATCH")
+            await has_read(6)
             assert sent("PATCH") == writes
 
             edited = {"metadata": {"annotations": {LISTED: "all,gpu"}}}
