@@ -131,15 +131,29 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
         help="spread replicas by default only while this share of the matching devices stays clean, "
         "from 0 to 1 (default: 0.5)",
     )
+    parser.add_argument(
+        "--spread-devices",
+        type=whole_number,
+        metavar="NUMBER",
+        help="spread the replicas of a service by default over at most this many devices, and over none that "
+        "a pending pod needs; 0 lifts both limits (default: 3)",
+    )
 
 
 def scoring_options(args: argparse.Namespace) -> dict[str, Any]:
     """The engine's options for those flags of `add_scoring` that were given."""
     flags = vars(args)
-    given = {name: flags[name] for name in ("packing", "clean_reserve") if flags.get(name) is not None}
+    names = ("packing", "clean_reserve", "spread_devices")
+    given = {name: flags[name] for name in names if flags.get(name) is not None}
     if flags.get("scoring_strategy"):
         given["most_allocated"] = args.scoring_strategy == "MostAllocated"
     return given
+
+
+def whole_number(text: str) -> int:
+    if not re.fullmatch(r"[0-9]{1,9}", text):
+        raise argparse.ArgumentTypeError(f"must be a whole number, such as 3, not {text!r}")
+    return int(text)
 
 
 def share(text: str) -> float:

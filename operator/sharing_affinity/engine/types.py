@@ -86,6 +86,9 @@ class Options:
     """The share of a driver's devices that the pods of one namespace may close."""
     store_plans: bool = True
     """Keep plans in a condition of their pods. Off: they end with the leader, and none evicts."""
+    spread_devices: int = 3
+    """Default spreading locks no further device for replicas that are on this many nodes, or that pending
+    pods need. 0: only `clean_reserve` limits it."""
 
 
 @dataclass(frozen=True, slots=True)

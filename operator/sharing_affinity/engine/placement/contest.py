@@ -16,9 +16,11 @@ from sharing_affinity.api import Claim, Node
 from sharing_affinity.engine.placement import packing
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.candidates import has_spare_devices
+from sharing_affinity.engine.placement.demand import Demand
 from sharing_affinity.engine.placement.node_order import Supply
 from sharing_affinity.engine.placement.scores import Scorer, Table
 from sharing_affinity.engine.types import NodeScore, PodKey
+from sharing_affinity.nodes import static_reason
 
 MAX_COMPARED: Final = 16
 """Maximum number of nodes to search only because they may need fewer new locks."""
@@ -38,6 +40,8 @@ class _Entry:
     choices: tuple[int, ...]
     solution: Solution | None = None
     failed: bool = False
+    needed: bool = False
+    """Whether pending pods need the clean devices of the node."""
 
 
 class Contest:
@@ -51,6 +55,10 @@ class Contest:
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared = 1, 0
+        limit, used = attempt.state.options.spread_devices, scorer.spread_over
+        self._limited = bool(limit and used and attempt.state.options.packing)
+        self._spreads = not self._limited or used < limit
+        self._demand = Demand(attempt)
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
 
@@ -60,21 +68,31 @@ class Contest:
         entries = [self._enter(node) for node in sorted(nodes, key=lambda node: node.meta.name)]
         while entries := [entry for entry in entries if not entry.failed]:
             table = self._table(entries)
-            totals = list(map(sum, zip(*table.values(), strict=True)))
-            order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
+            order = self._order(entries, table)
             best = self._confirm([entries[index] for index in order])
             if best is not None and (best.solution.new_locks or prefers) and state.options.packing:
-                allowed = packing.rivals(
-                    table,
-                    order[0],
-                    stated_spread=not self._scorer.spreads_by_default,
-                    reserve=packing.keeps_reserve(state, best.solution),
-                )
+                spreads = self._spreads and not entries[order[0]].needed
+                spreads = spreads and packing.keeps_reserve(state, best.solution)
+                if spreads and self._limited and (rival := self._demand.rival(best.node, best.solution)):
+                    for entry in entries:
+                        entry.needed |= static_reason(rival, entry.node) is None
+                    continue
+                stated_spread = not self._scorer.spreads_by_default
+                allowed = packing.rivals(table, order[0], stated_spread=stated_spread, reserve=spreads)
                 rivals = [entries[index] for index in order if index in allowed]
                 best = self._most_preferred(rivals) if prefers else self._fewest_locks(rivals)
             if best is not None:
                 return best
         return None
+
+    def _order(self, entries: Sequence[_Entry], table: Table) -> list[int]:
+        """The indexes of the entries, the best first."""
+        totals = list(map(sum, zip(*table.values(), strict=True)))
+        order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
+        if self._limited and self._spreads:
+            wishes = packing.wishes(table)
+            order.sort(key=lambda i: (wishes[i][0], not entries[i].needed, wishes[i][1]), reverse=True)
+        return order
 
     def _fewest_locks(self, order: Sequence[_Entry]) -> Winner | None:
         """As `_confirm`, for the first entry among those with the fewest new locks."""

@@ -1,8 +1,11 @@
 """The packing layer: moves a pod from the node with the best score to one where it locks fewer devices.
 
 1. The other node must be as good in what the pod states, and in PreferNoSchedule taints.
-2. It must be as good in default spreading too, unless the new locks take from the reserve of clean devices.
+2. It must be as good in default spreading too, while that may lock a further device: the replicas are on
+   fewer nodes than the limit, the reserve of clean devices stays, and no pending pod needs the device
+   (:mod:`demand`).
 3. Free CPU, memory and storage do not hold the pod back. They decide among nodes with equally few new locks.
+4. With so few devices to spread over, other zones and nodes count more than these free resources, too.
 
 Preferred keys move a pod by the same rules; `allocator/preference.py` weighs them against new locks.
 """
@@ -10,10 +13,11 @@ Preferred keys move a pod by the same rules; `allocator/preference.py` weighs th
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from sharing_affinity.allocator import Solution
+from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.engine.placement.scores import Table
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
@@ -31,21 +35,31 @@ def rivals(table: Table, best: int, *, stated_spread: bool, reserve: bool) -> se
     }
 
 
+def wishes(table: Table) -> list[tuple[int, int]]:
+    """For each node, its score in what the pod states, and in default spreading."""
+    return list(zip(_sums(table, _STATED), table["PodTopologySpread"], strict=True))
+
+
 def _sums(table: Table, plugins: Sequence[str]) -> list[int]:
     return list(map(sum, zip(*(table[plugin] for plugin in plugins if plugin in table), strict=True)))
 
 
-def keeps_reserve(state: ClusterState, solution: Solution) -> bool:
-    """Whether enough of the devices that match each request stay clean."""
-    locking = {
-        chosen.candidate.id: chosen.leaf
+def newly_locked(state: ClusterState, solution: Solution) -> Iterator[Chosen]:
+    """One result for each clean device that a solution locks."""
+    yield from {
+        chosen.candidate.id: chosen
         for results in solution.results
         for chosen in results
         if chosen.keys and not state.ledger.occupancy(chosen.candidate.id).holds
-    }
-    taken = Counter(driver for driver, _, _ in locking)
-    for (driver, _, _), leaf in locking.items():
-        where = state.device_index.matches(leaf.device_class, leaf.spec).where
-        if not where.keeps_clean(state.options.clean_reserve, taken[driver]):
+    }.values()
+
+
+def keeps_reserve(state: ClusterState, solution: Solution) -> bool:
+    """Whether enough of the devices that match each request stay clean."""
+    locking = list(newly_locked(state, solution))
+    taken = Counter(chosen.candidate.id[0] for chosen in locking)
+    for chosen in locking:
+        where = state.device_index.matches(chosen.leaf.device_class, chosen.leaf.spec).where
+        if not where.keeps_clean(state.options.clean_reserve, taken[chosen.candidate.id[0]]):
             return False
     return True

@@ -28,6 +28,10 @@ class Scorer:
         self._surroundings = attempt.state.surroundings
         self.spreads_by_default = not (self._pod.spread or self._pod.preferences.spread)
         self.spread = self._default_spread() if self.spreads_by_default else self._stated_spread()
+        self.spread_over = (
+            len(self.spread[0][1].pods.by_node) if self.spread and self.spreads_by_default else 0
+        )
+        """The number of nodes that have pods from which default spreading keeps this one away."""
         self.attractions = [found for found in self._find_attractions() if found.domains]
         self.has_preferences = bool(self.spread or self.attractions or self._pod.preferences.nodes)
 

@@ -33,6 +33,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
+from itertools import chain
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
@@ -293,6 +294,12 @@ class PendingPods:
         for group in self._groups.values():
             if group.parking.answer is not None:
                 yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
+
+    def undecided(self) -> Iterator[PodKey]:
+        """The pods that may get devices at their next turn: new ones, woken ones, and those that wait a
+        moment."""
+        groups = (g for g in self._groups.values() if g.stage is not _Stage.PARKED or not g.parking.patient)
+        return chain(self._new, chain.from_iterable(group.members for group in groups))
 
     def undecided_since(self) -> str | None:
         """The creationTimestamp of the oldest pod that is new, or waits for an evaluation."""

@@ -90,7 +90,7 @@ class ClusterState:
         self._pods = PodTracker(options, self.nodes, self.claims, self._assumptions)
         self.pods = self._pods.pods
         self.usage = self._pods.usage
-        self.pending = self._pods.pending
+        self.pending, self.wishes = self._pods.pending, self._pods.wishes
         self.node_backoff = self._pods.node_backoff
         self.pods_of_claim = self._pods.pods_of_claim
         self.idle = self._pods.idle

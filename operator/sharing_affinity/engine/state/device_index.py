@@ -164,6 +164,11 @@ class DeviceIndex:
             raise NotReady(indexed(self._queue.put("", key, _size(key))))
         return self._entries[key]
 
+    def known(self, device_class: DeviceClass, spec: RequestSpec) -> Matches | None:
+        """As :meth:`matches`, without asking for any work."""
+        key = signature(device_class, spec)
+        return self._entries[key] if self._is_current(key) else None
+
     def candidates(
         self, node_pool: NodePool, device_class: DeviceClass, spec: RequestSpec
     ) -> tuple[Candidate, ...]:

@@ -20,6 +20,7 @@ from sharing_affinity.engine.queue.node_backoff import NodeBackoff
 from sharing_affinity.engine.queue.pending_pods import PendingPods
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.pod_groups import PodGroups, group_key
+from sharing_affinity.engine.state.wishes import Wishes
 from sharing_affinity.engine.types import Changes, Options, PodKey
 from sharing_affinity.nodes import Usage, static_reason
 
@@ -60,6 +61,7 @@ class PodTracker:
         """Pods with a mark for waking. `pods` has them without the mark."""
         self._expected: dict[PodKey, str] = {}
         """The pods for which holders are evicted, with their nodes."""
+        self.wishes = Wishes(self._with_open_claims)
 
     def apply(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
@@ -114,6 +116,7 @@ class PodTracker:
             self._unlink(key, pod.key)
         self.node_backoff.forget_pod(pod)
         self.pending.drop(pod.key)
+        self.wishes.pop(pod.key, None)
         self.bare.pop(pod.key, None)
         self.asleep.pop(pod.key, None)
         self.marked.pop(pod.key, None)
@@ -225,6 +228,10 @@ class PodTracker:
     def _claim_keys(self, pod: Pod) -> set[ClaimKey]:
         return {(pod.meta.namespace, c.claim) for c in pod.claims if c.claim}
 
+    def _with_open_claims(self, key: PodKey) -> tuple[Pod, list[Claim]]:
+        claims = filter(None, map(self._claims.get, sorted(self._claim_keys(self.pods[key]))))
+        return self.pods[key], [claim for claim in claims if self._assumptions.allocation_of(claim) is None]
+
     def _link(self, claim: ClaimKey, pod: Pod) -> None:
         self.pods_of_claim.setdefault(claim, set()).add(pod.key)
         if (pod.node_name or pod.nominated_node) and not pod.finished:
@@ -297,6 +304,7 @@ class PodTracker:
     def pin(self, pod: Pod) -> str:
         """Count a pod on its node, or on the only node that it can get. Returns the node that has more room
         now."""
+        self.wishes.pop(pod.key, None)
         placed = not pod.node_name and not pod.finished and self._is_coming(pod)
         if placed and _sleeps(pod):
             self.asleep[pod.key] = None

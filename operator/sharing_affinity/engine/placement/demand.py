@@ -1,0 +1,96 @@
+"""Estimates whether pending pods need a clean device, before they have had their turn.
+
+Their keys may not be extracted yet. So only claims of one namespace with equal configs count as sharing a
+device, and room on locked devices is left out. Both err towards a need. A pod that was refused needs none of
+the clean devices, until an event wakes it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable
+from contextlib import suppress
+from functools import cached_property
+from itertools import islice
+from typing import Final
+
+from sharing_affinity.allocator import Candidate, Solution, capacity
+from sharing_affinity.api import Node, Pod, RequestSpec
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.packing import newly_locked
+from sharing_affinity.engine.state.device_index import Matches
+from sharing_affinity.engine.state.wishes import Reach
+from sharing_affinity.nodes import static_reason
+
+REACHES: Final = 64
+"""For this many kinds of requests, the nodes that they may use are looked at. Others only add to the sum."""
+
+
+class Demand:
+    """The pending pods beside that of ``attempt``. Those with its settings could join its new lock."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        self._attempt, self._state = attempt, attempt.state
+
+    @cached_property
+    def _pending(self) -> dict[Reach, Counter[Hashable]]:
+        state, namespace = self._state, self._attempt.pod.meta.namespace
+        own = {(namespace, claim.configs) for claim in self._attempt.pod_claims.ours}
+        found: dict[Reach, Counter[Hashable]] = {}
+        for wish, pods in Counter(map(state.wishes.__getitem__, state.pending.undecided())).items():
+            for reach, setting in wish.requests:
+                if setting not in own:
+                    found.setdefault(reach, Counter())[setting] += pods
+        return found
+
+    def rival(self, node: Node, solution: Solution) -> Pod | None:
+        """A pod that stands for those which would lack a device after this solution."""
+        locking = list(newly_locked(self._state, solution))
+        for chosen in locking:
+            own = self._state.device_index.matches(chosen.leaf.device_class, chosen.leaf.spec)
+            needs: dict[Reach, tuple[Matches, int]] = {}
+            for reach, settings in self._pending.items():
+                matches = self._matching(reach.spec, chosen.candidate, own)
+                if matches is None or static_reason(reach.pod, node) is not None:
+                    continue
+                if shares := self._shares(reach.spec, chosen.candidate):
+                    devices = sum(-(-pods // shares) for pods in settings.values())
+                    needs[reach] = matches, devices * max(reach.spec.count, 1)
+            clean = sum(tally.clean for tally in own.where.tallies.values())
+            if needs and clean - len(locking) < sum(devices for _, devices in needs.values()):
+                return max(needs, key=lambda reach: needs[reach][1]).pod
+            for reach, (matches, devices) in islice(needs.items(), REACHES):
+                if not self._has_clean(reach.pod, matches, devices + len(locking)):
+                    return reach.pod
+        return None
+
+    def _matching(self, spec: RequestSpec, device: Candidate, own: Matches) -> Matches | None:
+        """The devices of a request that matches this one. Selectors that wait for their evaluation are taken
+        to match the same devices as the pod's ``own``."""
+        index, device_class = self._state.device_index, self._state.classes.get(spec.device_class)
+        if device_class is None or not index.may_match(device_class, device.id[0]):
+            return None
+        if (matches := index.known(device_class, spec)) is None:
+            return own
+        return matches if matches.verdicts.get(device.id[:2], {}).get(device.id[2]) is True else None
+
+    def _shares(self, spec: RequestSpec, candidate: Candidate) -> int:
+        """How many such requests a device serves."""
+        device, version = candidate.entry.device, self._state.options.kubernetes_version
+        with suppress(capacity.CapacityError):
+            amounts, problem = capacity.of_request(spec, device, candidate.id[0], version)
+            if not problem:
+                sizes = (device.capacity[name].value.nano // a.nano for name, a in amounts.items() if a.nano)
+                return min(sizes, default=1 << 30) if device.allow_multiple else 1
+        return 0
+
+    def _has_clean(self, pod: Pod, matches: Matches, wanted: int) -> bool:
+        """Whether the nodes that a pod may use have this many clean devices."""
+        nodes = self._state.nodes
+        for place in matches.where.places.values():
+            node = nodes.get(place.node) if place.clean_devices else None
+            if not place.node or (node is not None and static_reason(pod, node) is None):
+                wanted -= place.clean_devices
+                if wanted <= 0:
+                    return True
+        return False

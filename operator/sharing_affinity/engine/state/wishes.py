@@ -1,0 +1,53 @@
+"""What the pending pods ask for, in a form that is quick to count: equal pods have the same object."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Sequence
+from dataclasses import dataclass
+from weakref import WeakValueDictionary
+
+from sharing_affinity.api import Claim, Pod, RequestSpec
+from sharing_affinity.engine.types import PodKey
+
+
+@dataclass(frozen=True, eq=False)
+class Reach:
+    """Equal requests of pods that may use the same nodes, with one of these pods."""
+
+    spec: RequestSpec
+    pod: Pod
+
+
+@dataclass(frozen=True, eq=False)
+class Wish:
+    """The requests of a pod. Requests with an equal setting have equal affinity keys."""
+
+    requests: tuple[tuple[Reach, Hashable], ...]
+
+
+class Wishes(dict[PodKey, Wish]):
+    """A wish is made when it is first asked for. The owner removes it when the pod or a claim changes."""
+
+    def __init__(self, find: Callable[[PodKey], tuple[Pod, Sequence[Claim]]]) -> None:
+        """``find`` gives a pod and its unallocated claims."""
+        super().__init__()
+        self._find = find
+        self._reaches: WeakValueDictionary[Hashable, Reach] = WeakValueDictionary()
+        self._wishes: WeakValueDictionary[Hashable, Wish] = WeakValueDictionary()
+
+    def __missing__(self, key: PodKey) -> Wish:
+        pod, claims = self._find(key)
+        requests = tuple(
+            (self._reach(spec, pod), (key[0], claim.configs))
+            for claim in claims
+            for request in claim.requests
+            for _, spec in request.alternatives()
+            if not (spec.admin or claim.only_joins)
+        )
+        self[key] = wish = self._wishes.setdefault(requests, Wish(requests))
+        return wish
+
+    def _reach(self, spec: RequestSpec, pod: Pod) -> Reach:
+        devices = spec.device_class, spec.selectors, spec.count, frozenset(spec.capacity.items())
+        nodes = frozenset(pod.node_selector.items()), pod.node_affinity, pod.tolerations
+        return self._reaches.setdefault((devices, nodes), Reach(spec, pod))
