@@ -301,6 +301,16 @@ class Cause(Enum):
         "wait until they have ended",
         Actor.NOBODY,
     )
+    AWAITS_MOVES = (
+        "the operator moves pods from {devices} to other devices for this pod, and {victims} of them remain",
+        "wait; each is evicted when the replacement of the one before is ready",
+        Actor.NOBODY,
+    )
+    ROOM_KEPT = (
+        "the pod replaces one that was moved, and the operator keeps room for it",
+        "wait until the old pod has ended",
+        Actor.NOBODY,
+    )
     ALSO_FULL = (
         "{situation}; then kube-scheduler has to preempt {victims} pod(s) on the node ({problem})",
         "wait until all of them have ended",
@@ -329,6 +339,19 @@ class Cause(Enum):
     COULD_EVICT = (
         "{victims} pod(s) of lower priority keep the pod off device {device}",
         "start the operator with --lock-preemption=evict to evict them",
+        Actor.ADMINISTRATOR,
+    )
+    COULD_REPACK = (
+        "replicas are spread over more devices than they need, and moving {victims} pod(s) would free device "
+        "{device}",
+        "start the operator with --repack to move them",
+        Actor.ADMINISTRATOR,
+    )
+    SPREAD_OUT = (
+        "replicas are spread over {devices} more device(s) than they need, but repacking cannot free one for "
+        "this pod now",
+        "`kubectl sharing-affinity capacity` names drains that would help; with a lower --spread-devices, "
+        "new services lock fewer devices",
         Actor.ADMINISTRATOR,
     )
     SHARE_CLOSED = (

@@ -39,6 +39,8 @@ RECORD_ANNOTATION: Final = f"{GROUP}/allocation"
 EXTRACTORS_ANNOTATION: Final = f"{GROUP}/extractors"
 """On metadata slices: extractors rolled out on the pool instead of its publisher's own; see
 docs/driver-contract.md."""
+DO_NOT_MOVE_ANNOTATION: Final = f"{GROUP}/do-not-move"
+"""On pods: repacking leaves the pod where it is."""
 DECISION_ANNOTATION: Final = f"{GROUP}/decision"
 """On Events: the id of the decision, which is also in the operator's log."""
 DELETE_PROTECTION_FINALIZER: Final = "resource.kubernetes.io/delete-protection"

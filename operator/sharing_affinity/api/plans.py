@@ -6,6 +6,9 @@ The condition's time is the start of the plan, and its message is JSON::
 
 Victims are named by UID alone, because they may be in other namespaces. ``evicted``: an earlier plan has
 evicted pods for this one, and no evictions are under way. A condition without devices says only that.
+
+A plan that repacks also has ``"replicas":{"UID":3}``: the controllers of its victims, each with the number of
+its pods. A version without repacking takes it for a plan that evicts, and ends it unless it would evict too.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ class StoredPlan(NamedTuple):
     devices: tuple[tuple[str, str, str], ...] = ()
     victims: tuple[str, ...] = ()
     evicted: bool = False
+    replicas: tuple[tuple[str, int], ...] = ()
 
 
 def read_plan(condition: Reader) -> StoredPlan:
@@ -41,7 +45,9 @@ def _decode(since: float, content: Reader) -> StoredPlan:
     if content.integer("version") != _VERSION:
         raise ValueError("unknown version")
     devices = tuple((str(a), str(b), str(c)) for a, b, c in content.data.get("devices") or ())
-    return StoredPlan(since, content.text("node"), devices, content.texts("victims"), content.flag("evicted"))
+    victims, counts = content.texts("victims"), content.obj("replicas")
+    replicas = tuple(sorted((uid, counts.integer(uid)) for uid in counts.data)) if victims else ()
+    return StoredPlan(since, content.text("node"), devices, victims, content.flag("evicted"), replicas)
 
 
 def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
@@ -49,8 +55,10 @@ def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
     condition: dict[str, Any] = {"type": PREEMPTION, "$patch": "delete"}
     if plan is not None:
         content = {"version": _VERSION, **plan._asdict()}
-        del content["since"]
+        del content["since"], content["replicas"]
         reason = PlanReason.EVICTING if plan.victims else PlanReason.CLOSING
+        if plan.replicas:
+            content["replicas"], reason = dict(plan.replicas), PlanReason.REPACKING
         condition = {
             "type": PREEMPTION,
             "status": "True" if plan.devices else "False",

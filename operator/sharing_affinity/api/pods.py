@@ -34,6 +34,12 @@ from sharing_affinity.api.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.storage import NO_STORAGE, PodStorage, read_pod_storage
 
 _REPLICATING: Final = {("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("v1", "ReplicationController")}
+_MAY_MOVE: Final = {
+    names.DO_NOT_MOVE_ANNOTATION: "false",
+    "karpenter.sh/do-not-disrupt": "false",
+    "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
+}
+"""The annotations by which a pod opts out of being moved, each with the one value that does not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +120,10 @@ class Pod:
     """A pod without any condition, as people write it, counts as ready."""
     evicted: bool = False
     """Whether the Eviction API has accepted a request for the pod."""
+    owner_uid: str = ""
+    """The UID of `owner`."""
+    stays: bool = False
+    """Whether the pod has opted out of being moved."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -134,7 +144,8 @@ def parse_pod(raw: object) -> Pod:
     resources, counts, host_ports, features = _read_containers(root)
     node_selector, tolerations = _read_node_rules(spec)
     affinity = _read_affinity(spec, labels)
-    controller, replicates = _controller(metadata)
+    controller, owner_uid = _controller(metadata)
+    annotations = metadata.obj("annotations").data if owner_uid else {}
     return Pod(
         meta=read_meta(root),
         labels=labels,
@@ -167,7 +178,7 @@ def parse_pod(raw: object) -> Pod:
         storage=read_pod_storage(spec),
         features=features,
         scored_requests=resources.scored_bound if node else resources.scored_pending,
-        owner=controller if replicates else "",
+        owner=controller if owner_uid else "",
         started=shared(status.text("startTime")),
         counts=counts,
         controller=controller,
@@ -177,6 +188,8 @@ def parse_pod(raw: object) -> Pod:
         told=told,
         ready=ready,
         evicted=evicted,
+        owner_uid=owner_uid,
+        stays=bool(annotations) and any(annotations.get(key, may) != may for key, may in _MAY_MOVE.items()),
     )
 
 
@@ -192,6 +205,7 @@ def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:
 _SHARED: Final = (
     "labels", "requests", "scored_requests", "features", "tolerations", "node_selector", "node_affinity",
     "pod_affinity", "pod_anti_affinity", "spread", "preferences", "owner", "started", "controller",
+    "owner_uid",
 )  # fmt: skip
 
 
@@ -337,10 +351,12 @@ def _sidecars(spec: Reader) -> list[Reader]:
     return [r for r in spec.each("initContainers") if r.text("restartPolicy") == "Always"]
 
 
-def _controller(metadata: Reader) -> tuple[str, bool]:
-    """Kind and name of the controller, and whether kube-scheduler spreads its pods."""
+def _controller(metadata: Reader) -> tuple[str, str]:
+    """Kind and name of the controller, and its UID if kube-scheduler spreads its pods. Files may lack it."""
     for owner in metadata.each("ownerReferences"):
         if owner.flag("controller"):
-            kind = owner.text("kind")
-            return shared(f"{kind}/{owner.text('name')}"), (owner.text("apiVersion"), kind) in _REPLICATING
-    return "", False
+            name = shared(f"{owner.text('kind')}/{owner.text('name')}")
+            if (owner.text("apiVersion"), owner.text("kind")) not in _REPLICATING:
+                return name, ""
+            return name, shared(owner.text("uid") or f"{metadata.text('namespace')}/{name}")
+    return "", ""

@@ -66,7 +66,7 @@ class NoticeReason(StrEnum):
     MIXED_KEYS = "MixedKeys"
     """On a pod: its device also has holders with other keys."""
     EVICTED = "EvictedFromDevice"
-    """On a pod: it was evicted for a pod of higher priority."""
+    """On a pod: it was evicted for a pod of higher priority, or to be moved."""
     EVICTION_REFUSED = "EvictionRefused"
     """On a pod: its victims could not be evicted in time."""
     REOPENED = "DeviceReopened"
@@ -78,6 +78,7 @@ class PlanReason(StrEnum):
 
     CLOSING = "DevicesClosed"
     EVICTING = "EvictingHolders"
+    REPACKING = "MovingHolders"
     EVICTED = "EvictedBefore"
 
 

@@ -346,9 +346,9 @@ class Engine:
         """The refused pods by driver and cause, in steps. Events may be observed between two steps."""
         return waiting_pods(self._state)
 
-    def drains(self, now: float, new_uuid: Callable[[], str]) -> Drains:
-        """The devices that drains would free. For commands: this may take seconds."""
-        return DrainSearch(self._state, self._evaluations, now, new_uuid).run()
+    def drains(self, now: float, new_uuid: Callable[[], str], *, repacking: bool = False) -> Drains:
+        """The devices that drains would free, or repacking. For commands: this may take seconds."""
+        return DrainSearch(self._state, self._evaluations, now, repacking=repacking).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
         """The devices whose confirmed holders have different keys."""

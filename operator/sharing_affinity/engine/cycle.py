@@ -36,7 +36,7 @@ class _Kin(NamedTuple):
 
     likeness: Hashable
     service: Hashable
-    resting: PodKey | None
+    apart: PodKey | None
 
 
 def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
@@ -57,8 +57,9 @@ class SchedulingCycle:
             return self._take_for_gang(turn, now, new_uuid)
         like = likeness(state, key)
         if state.plans.enabled:  # closed devices are open to replacements, and a rest is one pod's own
-            rests = state.pods[key].meta.uid in state.plans.evicted
-            like = _Kin(like, service_of(state.pods[key]), key if rests else None)
+            pod = state.pods[key]
+            apart = pod.meta.uid in state.plans.evicted or state.plans.moves.places_of(pod) is not None
+            like = _Kin(like, service_of(pod), key if apart else None)
         standing = state.pending.standing(like)
         if standing is not None and standing.answer is not None and key not in state.plans.by_pod:
             # An equal pod was refused, and no event since then could help.
@@ -109,8 +110,8 @@ class SchedulingCycle:
             common = decision
             if isinstance(like, _Kin) and _found_no_node(decision):
                 self._admission.offer(self._state.pods[pod])
-                rest_end = self._admission.next_rest_end(self._state.pods[pod], now)
-                retry_at = min(filter(None, (retry_at, rest_end)), default=None)
+                chance = self._admission.next_chance(self._state.pods[pod], now)
+                retry_at = min(filter(None, (retry_at, chance)), default=None)
                 hints, common = hints | {plan_ended(like.likeness)}, replace(decision, outlook=None)
             parking = Parking(like if shared else pod, hints, common, retry_at, patient=not passing)
         told, planned = pending.park(pod, parking, now), self._state.plans.by_pod

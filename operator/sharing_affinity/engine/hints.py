@@ -92,6 +92,10 @@ def room_on(node: str) -> Hint:
     return ("room", node)
 
 
+def room_left(node: str) -> Hints:
+    return frozenset({room_on(node), room_on(ANYWHERE)})
+
+
 def neighbours(namespace: str) -> Hint:
     """A pod of this namespace got a node, left a node, or has other labels."""
     return ("neighbours", namespace)

@@ -89,6 +89,19 @@ class Options:
     spread_devices: int = 3
     """Default spreading locks no further device for replicas that are on this many nodes, or that pending
     pods need. 0: only `clean_reserve` limits it."""
+    repack: bool = False
+    """Move the replicas of a device to other devices with their lock, for a pod that waits for a lock."""
+    repack_moves: int = 20
+    """The most pods of one namespace that are moved within an hour."""
+
+    @property
+    def plans(self) -> bool:
+        """Whether waiting pods get plans."""
+        return self.repack or self.lock_preemption != LockPreemption.OFF
+
+    @property
+    def evicts(self) -> bool:
+        return self.repack or self.lock_preemption == LockPreemption.EVICT
 
 
 @dataclass(frozen=True, slots=True)
@@ -409,6 +422,9 @@ class Review:
     endings: tuple[Ending, ...] = ()
     closed: int = 0
     """The number of devices that are closed now."""
+    moved: int = 0
+    repacked: int = 0
+    """The pods that repacking has evicted, and the devices that it has handed over."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -424,6 +440,7 @@ class Preempting:
     evicts: bool
     victims: tuple[PodKey, ...]
     preempted: tuple[PodKey, ...] = ()
+    repacks: bool = False
 
 
 class DeviceState(StrEnum):

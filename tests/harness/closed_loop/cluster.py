@@ -125,6 +125,14 @@ class Cluster(Autoscaled):
         self.replicas[ask] = replicas
         return [self.create(ask) for _ in range(replicas)]
 
+    def scale(self, ask, replicas):
+        """As a ReplicaSet, this deletes waiting pods first, and then the youngest."""
+        self.replicas[ask] = replicas
+        pods = [pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at]
+        for pod in sorted(pods, key=lambda pod: not self.node_of(pod))[replicas:]:
+            self.delete(pod)
+        self.replace_pods()
+
     def retire(self, ask):
         del self.replicas[ask]
         for pod in [pod for pod, own in self.asks_of.items() if own == ask]:
@@ -193,6 +201,9 @@ class Cluster(Autoscaled):
 
     def replace_pods(self):
         live = Counter(ask for pod, ask in self.asks_of.items() if pod not in self.ends_at)
+        live.update(
+            self.asks_of[pod] for pod in self.ends_at if self.asks_of[pod].controller == "StatefulSet"
+        )
         for ask, replicas in self.replicas.items():
             for _ in range(replicas - live[ask] if ask.controller else 0):
                 self.create(ask)

@@ -20,11 +20,12 @@ def require(holds, promise, *details):
 
 def of_lock_plan(cluster, plan):
     """The waiter fits once the plan's holders are gone, and each of them has to go."""
-    waiter, scene = plan.pod[1], _with_coming_pods(cluster, plan.pod[1])
+    waiter, scene = plan.pod[1], with_coming_pods(cluster, plan.pod[1])
     ask, devices = scene.asks[waiter], {device for _, _, device in plan.devices}
     doomed = {*scene.ending, *(name for other in cluster.engine.plans() for _, name in other.victims)}
     victims, preempted = {name for _, name in plan.victims}, {name for _, name in plan.preempted}
-    require(all(scene.asks[pod].priority < ask.priority for pod in victims | preempted), "victims rank lower")
+    ranked = preempted if plan.repacks else victims | preempted
+    require(all(scene.asks[pod].priority < ask.priority for pod in ranked), "victims rank lower")
     preempted |= {pod for pod in doomed - victims if ask.preempts and scene.asks[pod].priority < ask.priority}
 
     def fits(closed, victims):
@@ -41,7 +42,7 @@ def of_lock_plan(cluster, plan):
         require(not fits(devices, victims - {victim}), "no pod is evicted for nothing", plan)
 
 
-def _with_coming_pods(cluster, waiter):
+def with_coming_pods(cluster, waiter):
     """A pod counts on its node as soon as it has devices there, or holders are evicted for it."""
     scene = cluster.scene()
     scene.where.update((plan.pod[1], plan.node) for plan in cluster.engine.plans() if plan.evicts)
@@ -70,7 +71,7 @@ def of_evictions(cluster):
 
 
 def _could_preempt(cluster, waiter):
-    ask, scene = cluster.asks_of[waiter], _with_coming_pods(cluster, waiter)
+    ask, scene = cluster.asks_of[waiter], with_coming_pods(cluster, waiter)
     lower = {pod for pod in scene.where if scene.asks[pod].priority < ask.priority}
     if not (lower and ask.preempts and ask.wants):
         return False

@@ -57,6 +57,8 @@ class Ask(NamedTuple):
     """Its pods never become ready, and its budget always allows the eviction of such pods."""
     whole: bool = False
     """Its gang is disrupted as a whole."""
+    stays: bool = False
+    """Its pods opt out of repacking."""
 
     def claims(self, pod):
         return {want.name or f"{pod}-{index}": want for index, want in enumerate(self.wants)}
@@ -174,6 +176,7 @@ def pod(name, ask, created):
         spec["schedulingGroup"] = {"podGroupName": ask.app}
     raw = o.pod(name, created=created, status={"phase": "Pending", "resourceClaimStatuses": statuses}, **spec)
     raw["metadata"]["labels"] = {"app": ask.app}
+    raw["metadata"]["annotations"] = {"karpenter.sh/do-not-disrupt": "true"} if ask.stays else {}
     if ask.controller:
         owner = {"apiVersion": "apps/v1", "kind": ask.controller, "name": ask.app, "uid": ask.app}
         raw["metadata"]["ownerReferences"] = [{**owner, "controller": True}]

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cached_property
 
-from sharing_affinity.allocator import NodeError, Solution
+from sharing_affinity.allocator import NodeError, Problem, Solution
 from sharing_affinity.allocator.budget import Budget
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
@@ -14,6 +15,8 @@ from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.moves import Move
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.node_fit import NodeFit
@@ -104,13 +107,23 @@ class Attempt(NodeFit):
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
             problem = affinity_problem(state, self.reader, self.pod_claims, node, self.now, self.is_closed)
-            solution = self._budget.search(problem, state.ledger)
+            if not state.plans.moves.active:
+                return self._solve(node, problem)
+            with WhatIf(state) as world:
+                world.keep_shares(self._kept)
+                return self._solve(node, problem)
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
             return None
-        if solution is None:
+
+    @cached_property
+    def _kept(self) -> list[Move]:
+        return self.state.plans.moves.kept_from(self.pod)
+
+    def _solve(self, node: Node, problem: Problem) -> Solution | None:
+        if (solution := self._budget.search(problem, self.state.ledger)) is None:
             self.retry.extend(problem.unsettled.values())
-            self.verdicts[node.name] = judge_node(state, node, problem)
+            self.verdicts[node.name] = judge_node(self.state, node, problem)
         return solution
 
     def _search_ordinary(self, node: Node) -> None:

@@ -15,7 +15,7 @@ A decision changes no state but the queues of evaluations.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import inf
@@ -23,7 +23,7 @@ from typing import Final, TypeVar
 
 from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.result import allocation
-from sharing_affinity.api import Claim, Node, Record, RecordedResult
+from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
@@ -35,6 +35,7 @@ from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReade
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import (
     ClaimWrite,
@@ -88,7 +89,7 @@ class Placer:
             if not isinstance(pod_claims, PodClaims):
                 return pod_claims
             with WhatIf(self._state) as world:
-                world.count(pod_claims.pod, "")  # the pod is not its own neighbour
+                self._make_way(pod_claims.pod, world)
                 return self._decide(pod_claims, now, new_uuid, detail)
         except NotReady as pending:
             return Unplaced(Reason.EXTRACTION_PENDING, hints=frozenset({pending.hint}))
@@ -100,8 +101,30 @@ class Placer:
         with suppress(Abort, TooManySignatures), WhatIf(self._state) as world:
             pod_claims = self.reader.open(key)
             if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
-                world.count(pod_claims.pod, "")
+                self._make_way(pod_claims.pod, world)
                 return work(Attempt(self._state, self.reader, pod_claims, now))
+        return None
+
+    def _make_way(self, pod: Pod, world: WhatIf) -> None:
+        world.count(pod, "")  # the pod is not its own neighbour
+        if (moves := self._state.plans.moves).active:
+            world.keep_room(moves.kept_from(pod))
+
+    def supposed(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
+        """A pod as if these claims were not allocated. None: the operator would not place it. Raises
+        `NotReady`."""
+        state, own = self._state, {claim.key for claim in claims}
+        bare = [replace(c, allocation=None, reserved_for=(), record=None, annotated=False) for c in claims]
+        with suppress(TooManySignatures):
+            pod_claims = self.reader.sort(pod, bare)
+            if pod_claims is None or not pod_claims.ours or hand_over.ordinary_first(pod_claims):
+                return None
+            pod_claims.allocated = tuple(
+                c for c in state.claims_of(pod) if not c.owner_pod and c.key not in own
+            )
+            served = pod.scheduler in state.options.scheduler_names and self.reader.would_serve(pod, bare)
+            if served and not self._extraction_problem(pod_claims):
+                return pod_claims
         return None
 
     def _decide(
@@ -205,6 +228,8 @@ class Placer:
             return self._repair(attempt, new_uuid)
         if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
             return Unplaced(Reason.NO_NODE, problem, hints=state.storage.awaited(attempt.pod, problem))
+        if (places := state.plans.moves.places_of(attempt.pod)) is not None:
+            return self._replace(attempt, places, new_uuid)
         choice = choose(state, self.reader, pod_claims)
         try:
             winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt)
@@ -225,6 +250,20 @@ class Placer:
         if state.options.ranked:
             placed = replace(placed, ranking=node_choice.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
+
+    def _replace(self, attempt: Attempt, places: Sequence[Move], new_uuid: Callable[[], str]) -> Decision:
+        """Give the replacement of a moved pod the room that is kept for it."""
+        devices = {device for move in places for device, _ in move.holds}
+        attempt = attempt.again(lambda device: device not in devices)
+        for node in filter(None, (self._state.nodes.get(move.node) for move in places)):
+            with suppress(Abort):
+                if attempt.fits(node) and (solution := attempt.search(node)) is not None:
+                    waiting = bind_order.wait(attempt, node)
+                    return waiting or self._placement(
+                        attempt.pod_claims, solution, node, attempt.now, new_uuid
+                    )
+        retry_at = min((t for t in attempt.retry if t > attempt.now), default=None)
+        return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), refusal.awaited(attempt), retry_at)
 
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
         """A claim of a bound pod lost its allocation: allocate on the node of the pod."""

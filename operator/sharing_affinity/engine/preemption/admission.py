@@ -8,6 +8,7 @@
 5. Nobody is evicted for a pod that gets a device in a moment anyway.
 6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
    it can only close.
+7. Repacking comes first, because it costs no pod its place. Then evictions, and then closing.
 """
 
 from __future__ import annotations
@@ -26,8 +27,10 @@ from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted
 from sharing_affinity.engine.preemption.outcome import can_follow, note
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
+from sharing_affinity.engine.preemption.repacker import Repacker
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.plans import Plan, device_names, rank
 from sharing_affinity.engine.state.rests import Rests
 from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey, Reason, Unplaced
@@ -35,6 +38,10 @@ from sharing_affinity.locks import DeviceId
 
 T = TypeVar("T")
 OUTRANKED: Final = "a pod of higher priority has taken the place"
+REPACKINGS: Final = 8
+"""The most plans that repack at one time. Each decision has to leave room for their moves."""
+RETRY: Final = 30.0
+"""Seconds until repacking is tried again for a pod. The end of any other pod may have made it possible."""
 
 
 class _Proposal(NamedTuple):
@@ -42,11 +49,12 @@ class _Proposal(NamedTuple):
 
     plan: Plan
     replaced: tuple[Plan, ...]
+    moves: tuple[Move, ...]
 
 
 class Admission:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
-        self._state, self._placer, self._plans = state, placer, state.plans
+        self._state, self.placer, self._plans = state, placer, state.plans
         self._queued: set[PodKey] = set()
         self._order: list[tuple[int, str, PodKey]] = []
         self._rests = Rests(state.options.reopen_after)
@@ -73,19 +81,22 @@ class Admission:
         for device in plan.content.devices:
             self._rests.begin((device, evicting), now)
 
-    def next_rest_end(self, pod: Pod, now: float) -> float | None:
-        ends = (self._rests.next_end(now), self._plans.rests.until(pod.meta.uid))
+    def next_chance(self, pod: Pod, now: float) -> float | None:
+        """When a refused pod may get a plan without any hint."""
+        retry = now + RETRY if self._state.options.repack else None
+        ends = (self._rests.next_end(now), self._plans.rests.until(pod.meta.uid), retry)
         return min((end for end in ends if end is not None and end > now), default=None)
 
     def may_evict(self, pod: Pod, now: float) -> bool:
         """Whether a round of evictions may begin for a pod, if the mode allows it."""
-        state = self._state
+        return pod.preempts and self._state.usage.has_below(pod.priority) and self.may_disrupt(pod, now)
+
+    def may_disrupt(self, pod: Pod, now: float) -> bool:
+        """Whether pods may be evicted or moved for a pod, priorities aside."""
         return (
-            pod.preempts
-            and not self._plans.evicts_for(pod)
+            not self._plans.evicts_for(pod)
             and now >= self._plans.rests.until(pod.meta.uid)
-            and state.usage.has_below(pod.priority)
-            and "PodDisruptionBudget" not in state.storage.unseen
+            and "PodDisruptionBudget" not in self._state.storage.unseen
         )
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T]) -> T | None:
@@ -96,7 +107,7 @@ class Admission:
                 raise NotReady(())
             return work(attempt)
 
-        return self._placer.attempt(key, now, checked)
+        return self.placer.attempt(key, now, checked)
 
     def step(self, now: float) -> Changes | None:
         """Plan for the next pod. None: evaluations have to be made first."""
@@ -112,6 +123,8 @@ class Admission:
                 return None
             proposal = None  # its claim has a lost write, and the pod is offered again after that
         self._queued.discard(place[2])
+        if self._state.options.repack and place[2] in self._state.pending:
+            self._plans.moves.helps.setdefault(place[2], False)
         return self._begin(proposal, now) if proposal is not None else Changes()
 
     def _offer_again(self) -> None:
@@ -127,42 +140,61 @@ class Admission:
 
         return Planner(attempt, rests, self._offset, nodes)
 
+    def repacker(self, now: float) -> Repacker:
+        return Repacker(self._state, self.placer, now)
+
     def _plan(self, attempt: Attempt) -> _Proposal | None:
         pod, now, plans = attempt.pod, attempt.now, self._plans
-        own, option = plans.by_pod.get(pod.key), self._option(attempt)
-        if option is None or (displaced := self.displaced(pod, option.devices)) is None:
+        own, planner = plans.by_pod.get(pod.key), self.planner(attempt, NODES)
+        ahead = list(self._serving(attempt, planner))
+        option = self._option(attempt, planner, ahead)
+        displaced = self.displaced(pod, option.devices) if option is not None else None
+        if self._state.options.repack:
+            begins = option is not None and bool(option.moves) and displaced is not None
+            self._note_help(pod, begins or any(plan.repacking for plan in (own, *ahead) if plan))
+        if option is None or displaced is None:
             if plans.by_pod and own is None:  # without other plans, none can be in the way
                 self._passed_over.add(pod.key)
             return None
         victims = tuple(victim.meta.uid for victim in option.victims)
         evicted = not victims and pod.meta.uid in plans.evicted
-        content = StoredPlan(plans.start_of(pod, now), option.node, option.devices, victims, evicted)
+        owners = sorted({move.mover.pod.owner_uid for move in option.moves})
+        replicas = tuple((owner, len(plans.moves.replicas.of(owner))) for owner in owners)
+        content = StoredPlan(
+            plans.start_of(pod, now), option.node, option.devices, victims, evicted, replicas
+        )
         rivals = filter(None, (own, *map(plans.by_device.get, option.devices), *displaced))
-        return _Proposal(note(Plan(pod, content, now), attempt, option.outcome), tuple(dict.fromkeys(rivals)))
+        plan = note(Plan(pod, content, now), attempt, option.outcome)
+        return _Proposal(plan, tuple(dict.fromkeys(rivals)), option.moves)
 
-    def _option(self, attempt: Attempt) -> Option | None:
+    def _note_help(self, pod: Pod, helps: bool) -> None:
+        """The plan for new nodes depends on it."""
+        self._state.pending.revision += self._plans.moves.helps.get(pod.key) != helps
+        self._plans.moves.helps[pod.key] = helps
+
+    def _option(self, attempt: Attempt, planner: Planner, ahead: list[Plan]) -> Option | None:
         state, pod, now = self._state, attempt.pod, attempt.now
-        own = self._plans.by_pod.get(pod.key)
-        evicts = state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod, now)
-        if (own is not None and not evicts) or not may_close(attempt):
+        own, mode = self._plans.by_pod.get(pod.key), state.options.lock_preemption
+        evicts = mode == LockPreemption.EVICT and self.may_evict(pod, now)
+        repacks = (
+            state.options.repack and self.may_disrupt(pod, now) and len(self._plans.moves.active) < REPACKINGS
+        )
+        closes = mode != LockPreemption.OFF and own is None and not ahead
+        if not (evicts or repacks or closes) or not may_close(attempt):
             return None
-        planner = self.planner(attempt, NODES)
-        ahead = list(self._serving(attempt, planner))
-        if (
-            (ahead and not evicts)
-            or any(plan.content.victims for plan in ahead)
-            or not self._has_share(attempt)
-        ):
+        if any(plan.content.victims for plan in ahead) or not self._has_share(attempt):
             return None
         self._offset += NODES
-        option = planner.to_evict(Allowance.beside_plans(state, own)) if evicts else None
+        option = self.planner(attempt, NODES).to_repack(self.repacker(now)) if repacks else None
+        if option is None and evicts:
+            option = planner.to_evict(Allowance.beside_plans(state, own))
         if option is not None and option.victims:
             return None if self._is_served_soon(pod, now) else option
-        return None if own is not None or ahead else option or planner.to_close()
+        return option or planner.to_close() if closes else None
 
     def _is_served_soon(self, pod: Pod, now: float) -> bool:
         """Whether a device only waits to settle, or was freed since the pod's turn. Raises `NotReady`."""
-        decision = self._placer.decide(pod.key, self._state.soon(now), lambda: "", 0)
+        decision = self.placer.decide(pod.key, self._state.soon(now), lambda: "", 0)
         if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
             raise NotReady(())
         return not isinstance(decision, Unplaced)
@@ -173,7 +205,10 @@ class Admission:
         for rival in proposal.replaced:
             changes |= self.end(rival, now, OUTRANKED)
         self._state.pending.put(plan.waiter)  # its answer has changed
-        return changes | self._plans.begin(plan)
+        changes |= self._plans.begin(plan)
+        if plan.repacking is not None:
+            plan.repacking.moves = proposal.moves
+        return changes
 
     def end(self, plan: Plan, now: float, why: str, reason: NoticeReason | None = None) -> Changes:
         """End a plan. Its waiter gets a new answer, and perhaps another plan. It gets an Event if there is a

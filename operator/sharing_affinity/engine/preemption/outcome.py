@@ -65,14 +65,19 @@ def without(
 
 
 def carried_out(
-    attempt: Attempt, node: Node, devices: Collection[DeviceId], victims: Collection[str]
+    attempt: Attempt,
+    node: Node,
+    devices: Collection[DeviceId],
+    victims: Collection[str],
+    *,
+    moved: bool = False,
 ) -> Outcome | None:
     """Place a pod on these devices without their holders, or with ``victims`` (UIDs), without those that are
-    evicted or end already. Raises `Abort`."""
+    evicted or end already. Victims that are ``moved`` may have any priority. Raises `Abort`."""
     gone = holders_of(attempt.state, devices, victims)
     if victims:
         hit = [holder for holder in gone if any(pod.meta.uid in victims for pod in holder.pods)]
-        if not all(holder.victim_for(attempt.pod) for holder in hit):
+        if not moved and not all(holder.victim_for(attempt.pod) for holder in hit):
             return None
         gone = hit + [holder for holder in gone if holder.ending]
     confined = attempt.again(lambda device: device not in devices)

@@ -10,19 +10,23 @@ from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.preemption.admission import Admission, may_close
 from sharing_affinity.engine.preemption.holders import Allowance, holders_of
-from sharing_affinity.engine.preemption.planner import Option
+from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
+from sharing_affinity.engine.relocation import Lock, loose_locks
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.plans import Plan, device_names
 from sharing_affinity.engine.types import LockPreemption, Preempting
 
 
 def describe(state: ClusterState, plan: Plan) -> Preempting:
-    (since, node, devices, uids, _), waiter = plan.content, plan.waiter
+    (since, node, devices, uids, *_), waiter = plan.content, plan.waiter
     holders = holders_of(state, devices)
     others = {holder.claim.key for holder in holders} - {(waiter.key[0], one.claim) for one in waiter.claims}
     pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
     victims = tuple(pods[uid] for uid in uids if uid in pods)
-    return Preempting(waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted)
+    repacks = plan.repacking is not None
+    return Preempting(
+        waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted, repacks
+    )
 
 
 def outlook(state: ClusterState, plan: Plan) -> Finding:
@@ -30,6 +34,8 @@ def outlook(state: ClusterState, plan: Plan) -> Finding:
     found, devices = describe(state, plan), device_names(plan)
     if plan.problem:
         return Cause.PLAN_PAUSED(devices=devices, problem=plan.problem)
+    if found.repacks:
+        return Cause.AWAITS_MOVES(devices=devices, victims=len(found.victims))
     if found.evicts:
         progress = Cause.AWAITS_VICTIMS(devices=devices, victims=len(found.victims))
     else:
@@ -62,6 +68,12 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     closing = planner.to_close() if may_close(attempt) else None
     if closing and pod.key not in state.plans.by_pod and admission.displaced(pod, closing.devices) is None:
         return Cause.SHARE_CLOSED()
+    repacking = None
+    if may_close(attempt) and admission.may_disrupt(pod, attempt.now):
+        repacking = admission.planner(attempt, NODES).to_repack(admission.repacker(attempt.now))
+    if repacking is not None:
+        moves = len(repacking.moves)
+        return None if state.options.repack else Cause.COULD_REPACK(device=_first(repacking), victims=moves)
     if may_close(attempt) and admission.may_evict(pod, attempt.now):
         if (evicting := planner.to_evict(Allowance.beside_plans(state, None))) and evicting.victims:
             return _keeping_off(evicting) if mode != LockPreemption.EVICT else None
@@ -71,7 +83,21 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
             return Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
     if pod.meta.uid in state.plans.evicted and not state.plans.evicts_for(pod):
         return Cause.EVICTED_IN_VAIN()
+    if closing and pod.key not in state.plans.by_pod and (devices := _spread_out(state, planner)):
+        return Cause.SPREAD_OUT(devices=devices)
     return Cause.COULD_CLOSE(device=_first(closing)) if closing and mode == LockPreemption.OFF else None
+
+
+def _spread_out(state: ClusterState, planner: Planner) -> int:
+    """The number of devices of the pod's drivers that replicas hold without need."""
+    drivers = {driver for driver, _ in planner.locks}
+
+    def has_replicas(lock: Lock) -> bool:
+        holders = holders_of(state, (device.id for device in lock.devices))
+        return any(pod.owner for holder in holders for pod in holder.pods)
+
+    locks = (lock for lock in loose_locks(state) if lock.devices[0].id[0] in drivers)
+    return sum(lock.surplus for lock in locks if has_replicas(lock))
 
 
 class _Unlimited(Allowance):

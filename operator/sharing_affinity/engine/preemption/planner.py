@@ -4,13 +4,16 @@ Every candidate is played out (:mod:`outcome`), so the pod fits once the holders
 
 * To close: the devices that will be free soonest. Holders that end by themselves count less than servers.
 * To evict: the victims with the least harm, ranked as kube-scheduler ranks them. Budgets are never exceeded.
+* To repack: the fewest holders that all have a place on other devices (:mod:`repacker`).
 
-The pods that kube-scheduler then preempts for CPU or memory count as victims of both kinds of plan.
+The pods that kube-scheduler then preempts for CPU or memory count as victims when a plan closes or evicts.
+A plan that repacks has none.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import chain, combinations, islice
 from math import comb
 from typing import Final, NamedTuple
@@ -22,6 +25,9 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.preemption.holders import Allowance, Holder, holders_of
 from sharing_affinity.engine.preemption.outcome import Outcome, carried_out, devices_of, without
+from sharing_affinity.engine.preemption.repacker import Repacker
+from sharing_affinity.engine.relocation import loose_locks
+from sharing_affinity.engine.state.moves import Move, Mover
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
@@ -48,6 +54,7 @@ class Option(NamedTuple):
     devices: tuple[DeviceId, ...]
     outcome: Outcome
     victims: tuple[Pod, ...]
+    moves: tuple[Move, ...] = ()
 
 
 class Planner:
@@ -87,14 +94,21 @@ class Planner:
         return found
 
     def _option(
-        self, node: Node, emptied: Sequence[DeviceId], found: Outcome, victims: Collection[Pod] = ()
+        self,
+        node: Node,
+        emptied: Sequence[DeviceId],
+        found: Outcome,
+        victims: Collection[Pod] = (),
+        *,
+        moved: bool = False,
     ) -> Option | None:
         """The smallest plan that a search has shown. The last of the ``emptied`` devices is spared first."""
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
-        if (outcome := carried_out(self._attempt, node, devices, uids)) is None:
+        play = partial(carried_out, self._attempt, node, victims=uids, moved=moved)
+        if (outcome := play(devices)) is None:
             return None
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
-            smaller = carried_out(self._attempt, node, devices - {device}, uids) if len(devices) > 1 else None
+            smaller = play(devices - {device}) if len(devices) > 1 else None
             if smaller is not None and smaller.costs_no_more(outcome):
                 devices, outcome = devices - {device}, smaller
         pods = {pod.meta.uid: pod for holder in holders_of(self._state, devices) for pod in holder.pods}
@@ -105,23 +119,26 @@ class Planner:
         return Option(cost, node.name, tuple(sorted(devices)), outcome, hit)
 
     def _best(
-        self, on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None]
+        self,
+        on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None],
+        among: Collection[str] | None = None,
     ) -> Option | None:
         best: Option | None = None
         compared = 0
-        for node, held in self._nodes():
+        for node, held in self._nodes(among):
             best = on_node(node, held, best.cost if best else (float("inf"),)) or best
             compared += best is not None
             if compared >= self._compared or self._searches >= SEARCHES:
                 break
         return best
 
-    def _nodes(self) -> Iterator[tuple[Node, dict[DeviceId, list[Holder]]]]:
+    def _nodes(self, among: Collection[str] | None) -> Iterator[tuple[Node, dict[DeviceId, list[Holder]]]]:
         """The nodes that the pod may use, with the held devices that it matches."""
         attempt, state = self._attempt, self._state
         choice = choose(state, attempt.reader, attempt.pod_claims)
         names = sorted({name for names in choice.matching for name in names if name in state.nodes})
         names = names if choice.only is None else [name for name in names if name in choice.only]
+        names = names if among is None else [name for name in names if name in among]
         start = self._offset % len(names) if names else 0
         ways = [way for way in attempt.pod_claims.holding() if way.device_class is not None]
         for node in (state.nodes[name] for name in names[start:] + names[:start]):
@@ -166,6 +183,49 @@ class Planner:
                 best, bound = option._replace(cost=cost), cost
             if not option.outcome.preempted.pods:
                 break  # otherwise the holders of a further device may have the room that the pod lacks
+        return best
+
+    # --- repacking ---
+
+    def to_repack(self, repacker: Repacker) -> Option | None:
+        """The fewest moves. Raises `Abort` and `NotReady`."""
+        self._evicts = False
+        loose = {
+            device.id: (lock, device)
+            for lock in loose_locks(self._state)
+            for device in lock.emptiable
+            if not (self._rests(device.id, True) or self._has_own_keys(device.id))
+        }
+        movers = {d: found for d, one in loose.items() if (found := repacker.movers(*one))}
+        nodes = {loose[device][1].node for device in movers}
+        on_node = partial(self._repack_on, repacker, movers)
+        return self._best(on_node, None if "" in nodes else nodes) if movers else None
+
+    def _repack_on(
+        self,
+        repacker: Repacker,
+        movers: dict[DeviceId, list[Mover]],
+        node: Node,
+        held: dict[DeviceId, list[Holder]],
+        bound: Cost,
+    ) -> Option | None:
+        best: Option | None = None
+        for devices in self._sets([device for device in held if device in movers]):
+            moving = {mover.pod.key: mover for device in devices for mover in movers[device]}
+            pods = [mover.pod for mover in moving.values()]
+            if not pods or (len(pods),) >= bound or not repacker.may_begin(pods):
+                continue
+            if not self._needs_help(node):
+                return None
+            found = self._try(node, (holder for device in devices for holder in held[device]))
+            if found is None or (option := self._option(node, devices, found, pods, moved=True)) is None:
+                continue
+            self._searches += _FULL * len(option.victims)
+            chosen = [moving[pod.key] for pod in option.victims]
+            moves, outcome = repacker.play(self._attempt, node, option.devices, chosen)
+            if moves and outcome is not None:
+                bound = (len(moves),)
+                best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))
         return best
 
     # --- evicting ---

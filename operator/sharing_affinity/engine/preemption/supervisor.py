@@ -19,6 +19,12 @@
 | any      | the waiter is bound or gone (`state/plans.py`)       | none     |           |
 | failed   | at once if nobody was evicted, or else after a rest  | none     |           |
 
+A plan that repacks is evicting, one victim at a time (:mod:`moving`). Its deadlines count from the last move:
+
+| evicting | the replacement is ready                             | evicting |           |
+| evicting | it is not, after the grace period and `reopen_after` | failed   | STALLED   |
+| evicting | it has no room, and no node or pool is away          | failed   | UNFIT     |
+
 Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
 stand still. The waiter of a failed plan gets an Event if pods were evicted for it, and can only close.
 
@@ -42,6 +48,7 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.preemption.admission import OUTRANKED, Admission
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
+from sharing_affinity.engine.preemption.moving import Moving
 from sharing_affinity.engine.preemption.outcome import carried_out, devices_of, note
 from sharing_affinity.engine.preemption.outlook import budget_against
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -94,12 +101,16 @@ class Supervisor:
                 plan.served, plan.progress_at, plan.check_at = served, now, 0.0
                 changes |= self._plans.opened(plan)
                 plan.pause("", now)
+            if (moving := self._moving(plan)) is not None:
+                changes |= moving.follow(now)
             outranked = self._follow_holders(plan, now)
             if outranked and not plan.content.victims:
                 ending: Ending | None = Ending.OUTRANKED
             else:
                 ending = self._overdue(plan, now)
-            victims = live_victims(self._state, plan) if plan.stored and now >= plan.evict_at else []
+            victims: list[Pod] = []
+            if plan.stored and now >= plan.evict_at:
+                victims = moving.next_victim(now) if moving else live_victims(self._state, plan)
             due = (victims or now >= plan.check_at) and checks < _CHECKS
             if ending is None and not served and (due or outranked):
                 checks += 1
@@ -110,14 +121,22 @@ class Supervisor:
                 if ending is None and victims and not plan.problem and self._may_start(plan, victims):
                     plan.evict_at = now + REPEAT
                     orders.append(self._evictions(plan, victims))
+                    if moving is not None:
+                        moving.evicts(victims[0])
+                if moving is not None:
+                    changes |= moving.follow(now)
             if ending is not None:
                 changes |= self._end(plan, ending, now)
         orders += self._stores(now)
+        closings, endings, moves = self._admission.closings, tuple(self._endings), self._plans.moves
         review = Review(
-            tuple(orders), self._admission.closings, tuple(self._endings), len(self._plans.by_device)
+            tuple(orders), closings, endings, len(self._plans.by_device), moves.moved, moves.freed
         )
-        self._admission.closings, self._endings = 0, []
+        self._admission.closings, self._endings, moves.moved, moves.freed = 0, [], 0, 0
         return review, changes
+
+    def _moving(self, plan: Plan) -> Moving | None:
+        return Moving(self._state, self._admission.placer, plan, plan.repacking) if plan.repacking else None
 
     def _follow_holders(self, plan: Plan, now: float) -> bool:
         """Note the progress. Returns whether a pod of higher priority has joined."""
@@ -145,6 +164,10 @@ class Supervisor:
             return None
         if plan.served or not plan.content.victims:
             return Ending.STALLED if now >= plan.progress_at + options.reopen_after else None
+        if (moving := self._moving(plan)) is not None:
+            if live_victims(self._state, plan) and not moving.is_waiting():
+                return Ending.REFUSED if now >= plan.progress_at + options.eviction_deadline else None
+            return Ending.STALLED if now >= plan.progress_at + plan.grace + options.reopen_after else None
         deadline = max(since, plan.restored_at) + options.eviction_deadline + plan.paused_for
         if now >= deadline and live_victims(self._state, plan):
             return Ending.REFUSED
@@ -154,7 +177,9 @@ class Supervisor:
         """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
         state, pod, content = self._state, plan.waiter, plan.content
         evicts = state.options.lock_preemption == LockPreemption.EVICT and pod.preempts
-        if content.victims and (content.evicted or not evicts):
+        allowed = evicts if content.victims else state.options.lock_preemption != LockPreemption.OFF
+        moving = self._moving(plan)
+        if (content.victims and content.evicted) or not (state.options.repack if moving else allowed):
             return Ending.UNFIT
         if plan.like is None and content.since > now + CHECK:
             return Ending.UNFIT
@@ -166,11 +191,14 @@ class Supervisor:
         if plan.problem and outranked:
             return Ending.OUTRANKED
         patient = has_evicted(state, plan) if content.victims else away and plan.like is not None
+        patient = patient and not (moving and moving.is_stranded())
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
-        plan.check_at = now + (REPEAT if plan.problem else CHECK)
+        plan.check_at = now + (REPEAT if plan.problem or moving else CHECK)
         plan.evict_at = plan.check_at if plan.problem else plan.evict_at
-        if evicts and self._admission.may_evict(pod, now):
+        if (evicts and self._admission.may_evict(pod, now)) or (
+            state.options.repack and self._admission.may_disrupt(pod, now)
+        ):
             self._admission.offer(pod)  # a budget may allow evictions now
         return None
 
@@ -180,13 +208,18 @@ class Supervisor:
         node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
         if plan.like is None and self._admission.displaced(attempt.pod, devices) != []:
             return "the namespace has closed more than its share of the devices"
-        if attempt.pod.group or not (outcome := carried_out(attempt, node, devices, victims)):
+        moving = self._moving(plan)
+        play = partial(carried_out, attempt, node, victims=victims, moved=moving is not None)
+        outcome = moving.rehearse(attempt, node) if moving else play(devices)
+        if isinstance(outcome, str):
+            return outcome
+        if attempt.pod.group or outcome is None:
             verdict = attempt.verdicts.get(node.name)
             return f"node {node.name} does not fit ({verdict.reason})" if verdict else _UNFIT
         # A plan that this leader did not make has to need each device that its waiter does not get.
         if plan.like is None and (not victims or live_victims(state, plan)):
             for device in devices - devices_of(outcome.solution):
-                smaller = carried_out(attempt, node, devices - {device}, victims)
+                smaller = play(devices - {device})
                 if smaller is not None and smaller.costs_no_more(outcome):
                     return _UNFIT
         note(plan, attempt, outcome)
@@ -207,11 +240,15 @@ class Supervisor:
         self._endings.append(ending)
         if ending in (Ending.REFUSED, Ending.STALLED) and not plan.served:
             self._admission.rest(plan, now, evicting=False)
+        moving = self._moving(plan)
+        if ending is Ending.STALLED and moving is not None and moving.is_waiting():
+            self._admission.rest(plan, now, evicting=True)
+            return self._admission.end(plan, now, "a replacement has not become ready", NoticeReason.REOPENED)
         if ending is Ending.REFUSED:
             self._admission.rest(plan, now, evicting=True)
             remaining = live_victims(self._state, plan)
             why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
-            if budget := budget_against(self._state, remaining, plan.waiter):
+            if budget := budget_against(self._state, remaining[:1] if moving else remaining, plan.waiter):
                 why += f", and {budget} does not allow it"
             return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
         if ending is Ending.STALLED:
@@ -250,9 +287,11 @@ class Supervisor:
 
 def _absence(state: ClusterState, plan: Plan) -> str:
     """What a plan misses, as during the restart of a kubelet or a driver."""
-    if plan.content.node not in state.nodes:
-        return f"node {plan.content.node} is missing"
-    for driver, name, _ in plan.content.devices:
+    moves = state.plans.moves.open(plan.repacking) if plan.repacking else []
+    for node in (plan.content.node, *(move.node for move in moves)):
+        if node not in state.nodes:
+            return f"node {node} is missing"
+    for driver, name, _ in (*plan.content.devices, *(device for move in moves for device, _ in move.holds)):
         if (pool := state.pools.get((driver, name))) is None or not pool.usable:
             return f"pool {name} is missing or withheld"
     return ""

@@ -103,6 +103,11 @@ def by_lock(devices: Iterable[DeviceUse]) -> dict[tuple[str, KeyMap], list[Devic
     return found
 
 
+def surplus(devices: int, capacities: Iterable[tuple[int, int]]) -> int:
+    """How many devices of a lock its holders do not need, by the total and used sum of each capacity."""
+    return min([devices - 1, *((total - used) * devices // total for total, used in capacities if total)])
+
+
 def device_uses(state: ClusterState, pools: Iterable[PoolId]) -> Iterator[DeviceUse]:
     """Yield the devices of these affinity pools, including held devices that are no longer published."""
     for pool_id in pools:

@@ -48,7 +48,7 @@ _OF_ACTOR: Final = {
 }
 _TRANSIENT: Final = (
     Cause.TAINTED_LATELY, Cause.COOL_DOWN, Cause.REFUSED_BEFORE, Cause.EARLIER_BINDS, Cause.FOREIGN_CLAIM,
-    Cause.UNSETTLED,
+    Cause.UNSETTLED, Cause.ROOM_KEPT,
 )  # fmt: skip
 _REPELLED: Final = (Cause.POD_ANTI_AFFINITY, Cause.EXISTING_ANTI_AFFINITY, Cause.SPREAD)
 """The pod's own rules, which a further node satisfies."""

@@ -68,7 +68,7 @@ def _batches(state: ClusterState) -> list[Batch]:
     """Pods with constraints come first within a priority, because the others can fill up their nodes."""
     found = []
     for answer, keys, current in state.pending.refused():
-        if _is_shortage(answer):
+        if _is_shortage(answer) and not _awaits_repacking(state, answer, keys):
             in_gang = answer.finding is not None and answer.finding.cause is Cause.GANG_WITHOUT_ROOM
             for equal in _by_likeness(state, keys) if in_gang else (keys,):
                 if pods := [state.pods[key] for key in equal if not _is_on_its_way(state, key)]:
@@ -88,6 +88,13 @@ def _order(state: ClusterState, pod: Pod, given: set[str]) -> tuple[int, int, st
 
 def _is_shortage(answer: Unplaced | NotServed) -> bool:
     return answer.reason is Reason.NO_NODE and (answer.finding is None or answer.finding.cause in _SHORTAGES)
+
+
+def _awaits_repacking(state: ClusterState, answer: Unplaced | NotServed, keys: Collection[PodKey]) -> bool:
+    """Whether repacking serves one of these equal pods, or has not been tried for any."""
+    if not state.options.repack or answer.finding is not None or state.pods[next(iter(keys))].group:
+        return False
+    return {state.plans.moves.helps.get(key) for key in keys} - {None} != {False}
 
 
 def _by_likeness(state: ClusterState, keys: Collection[PodKey]) -> Collection[list[PodKey]]:

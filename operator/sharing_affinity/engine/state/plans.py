@@ -13,6 +13,9 @@ plan that does not evict is also open to:
 4. older pods of the waiter's priority;
 5. younger pods of that priority, during the first minute, unless the device is empty.
 
+If the plan repacks, the waiter itself is kept out until the last replacement is bound (:mod:`moves`). Until
+then the replacement can return if the plan fails.
+
 Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
 """
 
@@ -27,11 +30,12 @@ from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine.hints import Hints, plan_ended
+from sharing_affinity.engine.hints import Hints, plan_ended, room_left
+from sharing_affinity.engine.state.moves import Move, Moves, Repacking
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.rests import Rests
 from sharing_affinity.engine.state.services import Services
-from sharing_affinity.engine.types import Changes, LockPreemption, Notice, Options, PodKey, PoolId
+from sharing_affinity.engine.types import Changes, Notice, Options, PodKey, PoolId
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.pools import Pool
 
@@ -78,6 +82,7 @@ class Plan:
     """The longest grace period of a victim."""
     told: set[str] = field(default_factory=set)
     """The victims that have an Event."""
+    repacking: Repacking | None = None
 
     def pause(self, problem: str, now: float) -> None:
         """Without a problem, the plan goes on."""
@@ -105,8 +110,8 @@ class Plans:
         self._pools, self._freed = pools, freed
         self.endings = 0
         """Grows by one for each plan that ends."""
-        self.enabled = options.lock_preemption != LockPreemption.OFF
-        self.services = Services()
+        self.enabled = options.plans
+        self.services, self.moves = Services(), Moves(pods)
         self.by_pod: dict[PodKey, Plan] = {}
         self.by_device: dict[DeviceId, Plan] = {}
         self._evicting_in: dict[PoolId, list[Plan]] = {}
@@ -143,6 +148,9 @@ class Plans:
         for plan in self.rivals(pod, device):
             if self._keeps_out(plan, pod, device, now):
                 return plan
+        own = self.by_pod.get(pod.key) if pod.key in self.moves.active else None
+        if own and own.repacking and device in own.content.devices and self.moves.unbound(own.repacking):
+            return own
         return None
 
     def _keeps_out(self, plan: Plan, pod: Pod, device: DeviceId, now: float) -> bool:
@@ -189,6 +197,8 @@ class Plans:
         self._by_victim |= dict.fromkeys(plan.content.victims, plan)
         if not plan.content.victims:
             return Changes(pools=_pools_of(plan))
+        if plan.content.replicas:
+            plan.repacking = self.moves.begin(plan.waiter.key, plan.content)
         for pool in _pools_of(plan):
             self._evicting_in.setdefault(pool, []).append(plan)
         return Changes(self._pods.expect(plan.waiter.key, plan.content.node), _pools_of(plan))
@@ -205,6 +215,9 @@ class Plans:
         changes = self.opened(plan) | Changes(frozenset({plan_ended(plan.like)}))
         if not plan.content.victims:
             return changes
+        if plan.repacking is not None:
+            del self.moves.active[plan.waiter.key]
+            self.moves.wake(plan.repacking)
         for pool in _pools_of(plan):
             self._evicting_in[pool].remove(plan)
             if not self._evicting_in[pool]:
@@ -214,15 +227,22 @@ class Plans:
     def opened(self, plan: Plan) -> Changes:
         """The changes when a plan no longer keeps pods out. Only pods that can use its devices are woken."""
         siblings = self._siblings(plan) if plan.content.victims else ()
-        return Changes(self._freed((*plan.content.devices, *siblings)), _pools_of(plan))
+        kept = self.released(plan.repacking.moves if plan.repacking else ())
+        return kept | Changes(self._freed((*plan.content.devices, *siblings)), _pools_of(plan))
+
+    def released(self, moves: Iterable[Move]) -> Changes:
+        """The changes when room is no longer kept for moves."""
+        hints = (room_left(move.node) | self._freed(device for device, _ in move.holds) for move in moves)
+        return Changes(frozenset().union(*hints))
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
         """A pod has changed. ``None``: it did not exist, or is gone."""
         changes = Changes()
         if self.enabled:
             self.services.follow(before, pod, now)
+        self.moves.follow(before, pod)
         if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
-            self._tell_victim(before)
+            self._tell_victim(before, now)
             if (plan := self.by_pod.get(before.key)) is not None:
                 changes = self.end(plan)
             self.with_condition.pop(before.key, None)
@@ -231,7 +251,7 @@ class Plans:
         if pod is None:
             return changes
         if pod.meta.deleting:
-            self._tell_victim(pod)
+            self._tell_victim(pod, now)
         if pod.plan is not None:
             self.with_condition[pod.key] = pod
         else:
@@ -250,6 +270,8 @@ class Plans:
             # An earlier leader may have stored evictions that the watch brings only now.
             if waits and not plan.stored and not (news and (news.victims or news.evicted)):
                 return changes
+            if plan.repacking is not None and pod.node_name == plan.content.node and plan.told:
+                self.moves.freed += len(plan.content.devices)
             changes = self.end(plan)
             if waits and plan.stored and plan.content.victims:
                 self.rest(pod, now)  # somebody else has changed the condition
@@ -271,6 +293,7 @@ class Plans:
         self._ended.clear()
         self.evicted.clear()
         self.rests.clear()
+        self.moves.moved = self.moves.freed = 0  # the last leader has counted them
         pods = self.with_condition.values() if self.enabled else ()
         for pod in sorted(pods, key=lambda pod: (not (pod.plan and pod.plan.victims), rank(pod))):
             changes |= self._follow_condition(pod, now)
@@ -278,7 +301,7 @@ class Plans:
                 self.by_pod[pod.key].told = told.get(pod.key, set())
         return changes
 
-    def _tell_victim(self, pod: Pod) -> None:
+    def _tell_victim(self, pod: Pod, now: float) -> None:
         """Report from the watch, and not from the eviction: the leader that sent it may be dead."""
         plan = self._by_victim.get(pod.meta.uid)
         if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.told:
@@ -287,6 +310,10 @@ class Plans:
         same = plan.waiter.meta.namespace == pod.meta.namespace
         waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
         message = f"evicted to free {device_names(plan)} for {waiter}, which has a higher priority"
+        if plan.repacking is not None:
+            self.moves.replicas.note_move(pod, now)
+            self.moves.moved += 1
+            message = f"evicted to free {device_names(plan)} for {waiter}; its replacement has room elsewhere"
         self._notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))
 
 

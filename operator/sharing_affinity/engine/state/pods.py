@@ -406,7 +406,7 @@ def _tie(pod: Pod | None) -> _Tie:
 
 def _left(pod: Pod, node: str) -> Hints:
     """The hints when a pod no longer counts on a node."""
-    return frozenset({hints.room_on(node), hints.room_on(hints.ANYWHERE)}) | _moved(pod)
+    return hints.room_left(node) | _moved(pod)
 
 
 def _moved(pod: Pod) -> Hints:

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
-from sharing_affinity.api import Claim, Pod, TaintRule
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.types import Placed
 from sharing_affinity.locks import DeviceId, Hold
 
@@ -39,10 +40,6 @@ class WhatIf:
         if outer is not None:
             outer._undo += undo
 
-    def configure(self, **options: Any) -> None:
-        self._undo.append(partial(setattr, self._state, "options", self._state.options))
-        self._state.options = replace(self._state.options, **options)
-
     def count(self, pod: Pod, node: str) -> str:
         """Count a pod on a node, or on none. Returns the node on which it counted before."""
         usage = self._state.usage
@@ -59,11 +56,24 @@ class WhatIf:
     def _place(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
         return self._state.touch(self._state.ledger.place(uid, holds))
 
+    def keep_room(self, moves: Iterable[Move]) -> None:
+        """Count replacements on their nodes, as pods that nothing preempts."""
+        for (pod, _), node, _ in moves:
+            meta = ObjectMeta(pod.meta.namespace, f"{pod.meta.name}/kept", "", "")
+            self.count(replace(pod, meta=meta, node_name=node, priority=1 << 31, claims=()), node)
+
+    def keep_shares(self, moves: Iterable[Move]) -> None:
+        """Let replacements hold their devices, for a search. The index does not learn of it."""
+        ledger = self._state.ledger
+        for number, move in enumerate(moves):
+            self._undo.append(partial(ledger.drop, f"kept/{number}"))
+            ledger.place(f"kept/{number}", move.holds)
+
     def assume(self, placed: Placed) -> None:
         self._undo += (partial(self._state.release_assumption, write.uid) for write in placed.writes)
         self._state.assume_placed(placed)
 
-    def add(self, kind: str, view: Pod | Claim | TaintRule, now: float) -> None:
+    def add(self, kind: str, view: Pod | Claim, now: float) -> None:
         """Add an object whose name is not in use."""
         route = self._state.routes[kind]
         self._undo.append(partial(route.remove, view.meta.key, now))

@@ -1,0 +1,102 @@
+"""Plays pods off their devices, for drains and for repacking.
+
+A pod stands for its own replacement: it leaves with the claims that it owns, and is placed again.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import NamedTuple
+
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.evaluations import catch_up
+from sharing_affinity.engine.placement.attempt import Attempt, IsClosed
+from sharing_affinity.engine.placement.contest import Winner
+from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, surplus, tally
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.moves import Move, Mover
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.locks import DeviceId
+
+
+class Lock(NamedTuple):
+    """The shared devices with one lock. For each of ``emptiable``, the others have enough capacity left."""
+
+    devices: list[DeviceUse]
+    emptiable: list[DeviceUse]
+    surplus: int
+
+
+def loose_locks(state: ClusterState) -> list[Lock]:
+    """The locks whose holders may fit on fewer devices."""
+    held = {device: (device[0], state.ledger.occupancy(device).keys) for device in state.ledger.devices()}
+    counts = Counter(held.values())
+    pools = sorted({device[:2] for device, lock in held.items() if counts[lock] > 1})
+    found = []
+    for devices in by_lock(device_uses(state, pools)).values():
+        if len(shared := [device for device in devices if not device.occupancy.dedicated]) < 2:
+            continue
+        sums = tally(shared)
+        left = {name: sums.amount(name, Use.STRANDED, Use.FREE) for name in sums.forms}
+        # The device's own unused part is in the sum, so the sum has to cover its total.
+        if emptiable := [d for d in shared if all(total <= left[n] for n, total, used in d.capacity if used)]:
+            capacities = ((sums.amount(n, *Use).nano, sums.amounts[n, Use.USED]) for n in sums.forms)
+            found.append(Lock(shared, emptiable, surplus(len(shared), capacities)))
+    return found
+
+
+def replaced_pods(state: ClusterState, device: DeviceId) -> list[Mover] | None:
+    """The live pods of a device, as the queue would take them. None: one of them cannot be evicted, would not
+    be replaced, or would not release its claim."""
+    pods = {}
+    for hold in state.ledger.occupancy(device).holds:
+        claim = state.claims.get((hold.namespace, hold.claim))
+        if claim is None or not claim.owner_pod or claim.key not in state.pods_of_claim:
+            return None
+        for pod in state.live_pods(claim):
+            if not pod.controller or pod.group or len(state.surroundings.budgets.guarding(pod)) > 1:
+                return None
+            pods[pod.key] = pod
+    return [mover_of(state, pod) for pod in sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))]
+
+
+def mover_of(state: ClusterState, pod: Pod) -> Mover:
+    return Mover(pod, tuple(claim for claim in state.claims_of(pod) if claim.owner_pod == pod.meta.uid))
+
+
+class Relocation:
+    """All changes are made in ``world``."""
+
+    def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, now: float) -> None:
+        self.state, self._placer, self._world, self._now = state, placer, world, now
+
+    def leave(self, movers: Iterable[Mover]) -> set[DeviceId]:
+        """Returns the devices that the pods had."""
+        devices: set[DeviceId] = set()
+        for pod, claims in movers:
+            self._world.count(pod, "")
+            devices = devices.union(*(self._world.hold(claim.meta.uid, ()) for claim in claims))
+        return devices
+
+    def attempt(self, mover: Mover, is_closed: IsClosed) -> Attempt | None:
+        """Begin to place a pod that has left. None: the operator would not. Raises `NotReady`."""
+        meta, reader = replace(mover.pod.meta, deleting=False), self._placer.reader
+        pod = replace(mover.pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
+        catch_up(self.state, list(reader.signatures(mover.claims)), meta.namespace)
+        pod_claims = self._placer.supposed(pod, mover.claims)
+        return Attempt(self.state, reader, pod_claims, self._now, is_closed) if pod_claims else None
+
+    def arrive(self, mover: Mover, attempt: Attempt, winner: Winner) -> Move:
+        pod_claims, node = attempt.pod_claims, winner.node.name
+        holds = list(tentative_holds(pod_claims.ours, winner.solution))
+        ordinary = (
+            list(tentative_holds(pod_claims.others, attempt.ordinary[node])) if pod_claims.others else []
+        )
+        self._world.count(attempt.pod, node)
+        for claim in mover.claims:
+            self._world.hold(claim.meta.uid, (h for h in holds + ordinary if h[1].uid == claim.meta.uid))
+        return Move(mover, node, tuple(holds))

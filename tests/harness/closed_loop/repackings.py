@@ -1,0 +1,207 @@
+"""A history in which spread replicas strand capacity, and the promises of repacking."""
+
+from __future__ import annotations
+
+from random import Random
+
+from harness.closed_loop import node_promises, predictions, troubles, workloads
+from harness.closed_loop.cluster import TICK, Cluster
+from harness.closed_loop.history import History
+from harness.closed_loop.predictions import require
+from harness.closed_loop.workloads import Ask, Want
+from sharing_affinity.engine.types import Evict
+
+
+def is_movable(ask):
+    replaced = ask.controller in ("ReplicaSet", "StatefulSet")
+    return replaced and not (ask.gang or ask.stays or any(want.name for want in ask.wants))
+
+
+class Watched:
+    """Checks each move. ``moving`` has the services that lack a pod for its sake, with the numbers of their
+    pods and nodes before. ``upset`` is the length of the log at the last input that may spoil a plan."""
+
+    def __init__(self, *args, **options):
+        super().__init__(*args, repack=True, clean_reserve=0.0, **options)
+        self.moving, self.upset = {}, -1.0
+
+    def nodes_of(self, ask):
+        pods = (pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at)
+        return [node for pod in pods if (node := self.node_of(pod))]
+
+    def plan_of(self, waiter):
+        return next((plan for plan in self.engine.plans() if plan.pod[1] == waiter), None)
+
+    def obey(self, order):
+        plan = self.plan_of(order.pod[1]) if isinstance(order, Evict) else None
+        if plan is None or not plan.repacks:
+            return super().obey(order)
+        (victim,) = (victim.name for victim in order.victims)
+        ask, nodes = self.asks_of[victim], self.nodes_of(self.asks_of[victim])
+        require(order.pod[1] in self.waiting(), "nothing moves while no pod waits", order)
+        require(is_movable(ask) and not ask.crashes, "only ready replicas move", victim)
+        require(ask not in self.moving, "a service has at most one replica missing", victim)
+        super().obey(order)
+        if victim in self.ends_at:
+            self.moving[ask] = plan, nodes
+            self.log.append(("move", victim))
+        return None
+
+    def scale(self, ask, replicas):
+        self.moving.pop(ask, None)
+        super().scale(ask, replicas)
+
+    def retire(self, ask):
+        self.moving.pop(ask, None)
+        super().retire(ask)
+
+    def put(self, pod, node):
+        super().put(pod, node)
+        ask, scene = self.asks_of[pod], self.scene()
+        if ask not in self.moving or len(nodes := self.nodes_of(ask)) < len(self.moving[ask][1]):
+            return
+        plan, before = self.moving.pop(ask)
+        if (now := self.plan_of(plan.pod[1])) and now.since == plan.since > self.upset and self._waits(plan):
+            require(len({*nodes}) >= min(len({*before}), 2), "a service keeps two nodes", pod, before, nodes)
+            for held in map(scene.held.get, ask.claims(pod)):
+                joins = all(scene.holders(node, [device]) - {pod} for device in held.devices)
+                require(joins, "a replacement joins a lock", pod)
+
+    def _waits(self, plan):
+        return not self.asks_of[plan.pod[1]].claims(plan.pod[1]).keys() <= self.scene().held.keys()
+
+    def _note_failure(self, plan):
+        if plan.repacks and plan.since <= self.upset:
+            self.log.append(("fail", plan.pod[1]))
+        else:
+            super()._note_failure(plan)
+
+
+class WatchedCluster(Watched, Cluster):
+    pass
+
+
+class WatchedTroubles(Watched, troubles.Troubled):
+    pass
+
+
+def could_repack(cluster, waiter):
+    """Whether the holders of one device fit on other locks in any order, and then the waiter does."""
+    scene = predictions.with_coming_pods(cluster, waiter)
+    ask, closed = scene.asks[waiter], {d[1:] for plan in cluster.engine.plans() for d in plan.devices}
+    for node, device in {(held.node, d) for held in scene.held.values() for d in held.devices} - closed:
+        pods = sorted(scene.holders(node, [device]))
+        asks = {scene.asks[pod] for pod in pods}
+        simple = all(
+            is_movable(one)
+            and not (one.crashes or one.spare == 0 or one.spreads)
+            and len(one.wants) == one.wants[0].count == 1
+            and one.wants[0].subnet not in {want.subnet for want in ask.wants}
+            and len(cluster.nodes_of(one)) == cluster.replicas.get(one)
+            and not any(deed == "move" and what.startswith(f"{one.app}-") for deed, what, *_ in cluster.log)
+            for one in asks
+        )
+        if len(asks) == 1 and simple and node not in cluster.drained | cluster.dead:
+            scene.where[waiter] = node
+            if _moves(cluster, scene, pods, closed | {(node, device)}, waiter):
+                return True
+            del scene.where[waiter]
+    return False
+
+
+def _moves(cluster, scene, pods, closed, waiter):
+    """Whether every choice of places for these pods leads to a place for the waiter."""
+    if not pods:
+        node = scene.where[waiter]
+        locked = {device for _, device in closed if not scene.holders(node, [device])}
+        return scene.fits([waiter], node, {device for device in locked if (node, device) in closed})
+    after = scene.without(pods[:1])
+    others = {there for pod, there in after.where.items() if scene.asks[pod] == scene.asks[pods[0]]}
+    nodes = scene.zones.keys() - cluster.drained - cluster.dead
+    nodes -= others - {scene.where[pods[0]]} if len(others) == 1 else set()
+    found = [
+        placed
+        for node in nodes
+        for device in scene.machine.units
+        if (node, device) not in closed and after.holders(node, [device])
+        for placed in after.placing(pods[:1], node, [device])
+    ]
+    return bool(found) and all(_moves(cluster, placed, pods[1:], closed, waiter) for placed in found)
+
+
+def _servable(cluster, pods):
+    asks = cluster.asks_of
+    plain = (
+        pod for pod in pods if len(asks[pod].wants) == 1 and not (asks[pod].gang or asks[pod].wants[0].name)
+    )
+    return {pod for pod in plain if could_repack(cluster, pod)}
+
+
+def of_waiting_pods(cluster):
+    servable = _servable(cluster, cluster.waiting())
+    for _ in range(32):
+        if not servable:
+            return
+        cluster.wait(TICK)
+        servable = _servable(cluster, servable & {*cluster.waiting()})
+    require(not servable, "a pod that repacking could serve is served", servable)
+
+
+class Repackings(History):
+    def __init__(self, seed):
+        super().__init__(seed)
+        random = self.random = Random(seed)
+        mode, most = random.choice(("off", "off", "close", "evict")), random.choice((0, 0, 6))
+        machine = workloads.draw_machine(random)
+        self.cluster = WatchedTroubles(machine, mode, most) if most else WatchedCluster(machine, mode)
+        self.cluster.on_plan = predictions.of_lock_plan
+
+    def _play(self, cluster, random):
+        for number in range(random.randint(3, 4)):
+            cluster.add_node(workloads.ZONES[number % 2])
+        for _ in range(random.randint(2, 3)):
+            self._service()
+            cluster.run()
+        harmless = [self._service, self._deploy, self._hide, cluster.fail_over, cluster.fail_over]
+        upsetting = [self._scale, self._scale, self._delete, self._rival, self._retire]
+        for _ in range(3):
+            self._waiter()
+            for _ in range(2):
+                cluster.run()
+                cluster.wait(random.choice((0, TICK, 2 * TICK)))
+                event = random.choice(harmless + upsetting)
+                event()
+                if event in upsetting or (event == self._deploy and not [*cluster.replicas][-1:][0].wants):
+                    cluster.upset = cluster.now + 2 * TICK
+            cluster.run()
+            self._check(predictions.of_questions)
+            cluster.wait(random.choice((0, 6 * TICK)))
+        cluster.come_to_rest()
+        self._check(predictions.of_evictions, of_waiting_pods, *node_promises.AT_REST * cluster.autoscaling)
+
+    def _name(self):
+        self._workloads += 1
+        return f"w{self._workloads - 1}"
+
+    def _service(self):
+        random, app = self.random, self._name()
+        ask, _ = workloads.draw_workload(random, app)
+        wants = (Want(random.choice("ab"), random.choice((1, 1, 1, 2))),)
+        if ask.gang or not ask.wants or random.random() < 0.6:
+            ask = Ask(app, wants, spare=random.choice((None, None, 1)), grace=random.choice((0, 10, 25)))
+        controller = random.choice(("ReplicaSet",) * 6 + ("StatefulSet",) * 2 + ("Job",))
+        ask = ask._replace(controller=controller, cpu=min(ask.cpu, 2), stays=random.random() < 0.1)
+        self.cluster.deploy(ask, random.randint(3, 5))
+
+    def _waiter(self):
+        random, app = self.random, self._name()
+        want = Want(app, random.choice((1, 2, 4)), random.choice((1, 1, 1, 1, 2)))
+        ask = Ask(app, (want,), random.choice((0, 1, 3)), priority=random.choice((0, 0, -1, 100)))
+        self.cluster.deploy(ask, random.choice((1, 1, 2)))
+
+    def _scale(self):
+        for ask in self._one_of([ask for ask in self.cluster.replicas if ask.controller]):
+            self.cluster.scale(ask, self.random.randint(1, 6))
+
+    def _rival(self):
+        self.cluster.deploy(Ask(self._name(), cpu=self.random.choice((2, 5)), preempts=False), 2)
