@@ -37,11 +37,9 @@ class Contest(History):
         self._check(predictions.of_evictions, predictions.of_questions)
 
     def _deploy_with(self, priorities):
-        self._workloads += 1
-        ask, replicas = workloads.draw_workload(self.random, f"w{self._workloads}")
+        ask, replicas = workloads.draw_workload(self.random, self._name())
         priority = self.random.choice(priorities) if ask.wants and not ask.gang else 0
         self.cluster.deploy(ask._replace(priority=priority), min(replicas, 2) if priority > 10 else replicas)
 
     def _rival(self):
-        self._workloads += 1
-        self.cluster.deploy(workloads.Ask(f"w{self._workloads}", cpu=self.random.choice((2, 5))), 2)
+        self.cluster.deploy(workloads.Ask(self._name(), cpu=self.random.choice((2, 5))), 2)

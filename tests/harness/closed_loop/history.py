@@ -71,6 +71,10 @@ class History:
             self._workloads += 1
             self.cluster.deploy(ask, replicas)
 
+    def _name(self):
+        self._workloads += 1
+        return f"w{self._workloads - 1}"
+
     def _one_of(self, things):
         return self.random.sample(list(things), min(1, len(things)))
 
@@ -88,8 +92,7 @@ class History:
             self.cluster.hide(node, self.random.choice((1, 2)) * TICK, kinds)
 
     def _add_trouble(self):
-        self._workloads += 1
-        self.cluster.deploy(*troubles.draw_workload(self.random, f"w{self._workloads - 1}"))
+        self.cluster.deploy(*troubles.draw_workload(self.random, self._name()))
 
     def _drain(self):
         for node in self._one_of(self.cluster.named("Node")):

@@ -37,7 +37,9 @@ def of_lock_plan(cluster, plan):
 
     require(fits(devices, victims), "a waiter fits", plan)
     for device in devices:
-        require(not fits(devices - {device}, victims), "no device is closed for nothing", plan)
+        # kube-scheduler may preempt a running pod in place of one that ends, so the plan waits for that.
+        ends = set() < scene.holders(plan.node, [device]) <= scene.ending
+        require(ends or not fits(devices - {device}, victims), "no device is closed for nothing", plan)
     for victim in victims - scene.ending:
         require(not fits(devices, victims - {victim}), "no pod is evicted for nothing", plan)
 

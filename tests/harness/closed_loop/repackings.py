@@ -179,10 +179,6 @@ class Repackings(History):
         cluster.come_to_rest()
         self._check(predictions.of_evictions, of_waiting_pods, *node_promises.AT_REST * cluster.autoscaling)
 
-    def _name(self):
-        self._workloads += 1
-        return f"w{self._workloads - 1}"
-
     def _service(self):
         random, app = self.random, self._name()
         ask, _ = workloads.draw_workload(random, app)

@@ -177,3 +177,11 @@ def test_simulate_knows_that_kube_scheduler_does_not_count_the_waiter():
     cluster = running(sharing, Ask("holder", (Want("c"),), cpu=0, grace=25), IMPORTANT, machine=PLAIN)
     cluster.create(sharing)
     predictions.of_commands(cluster)
+
+
+def test_a_pod_with_the_same_claim_does_not_take_it_to_a_node_that_the_waiter_cannot_use():
+    cluster = held()
+    start(cluster, Ask("important", SHARED[1:], priority=1000, zone="a"))
+    cluster.add_node("b")
+    start(cluster, Ask("partner", SHARED[1:], priority=1000))
+    assert outcome(cluster)[0] == ["important", "partner", "quick", "slow"]

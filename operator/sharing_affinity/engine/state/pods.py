@@ -289,10 +289,14 @@ class PodTracker:
         return [pod for pod in self.live_pods(claim) if not pod.node_name]
 
     def tied_to(self, claim: Claim, pod: PodKey) -> str:
-        """The node of another pod that shares the claim, or is nominated for the node. No other node will
+        """The node that another pod with the claim is on, nominated for, or evicting on. No other node will
         do."""
         others = (self.pods[key] for key in self._with_node.get(claim.key, ()) if key != pod)
-        return next((p.node_name or p.nominated_node for p in others if _lives(p, claim)), "")
+        node = next((p.node_name or p.nominated_node for p in others if _lives(p, claim)), "")
+        if node or not self._expected:
+            return node
+        evicting = self._expected.keys() & self.pods_of_claim.get(claim.key, set()) - {pod}
+        return self._expected[min(evicting)] if evicting else ""
 
     def repin(self, claim: ClaimKey) -> Hints:
         """Count the pods of a claim on other nodes, or on none. Returns the hints for the room that they
@@ -317,13 +321,16 @@ class PodTracker:
         return self.usage.assign(pod, node)
 
     def expect(self, key: PodKey, node: str) -> Hints:
-        """Count a pod on a node as if it were nominated, or stop that. Returns the hints for its room."""
+        """Count a pod on a node as if it were nominated, or stop that. Returns the hints for its room, and
+        for its claims."""
         if node:
             self._expected[key] = node
         else:
             self._expected.pop(key, None)
-        pod = self.pods.get(key)
-        return _left(pod, freed) if pod is not None and (freed := self.pin(pod)) else frozenset()
+        if (pod := self.pods.get(key)) is None:
+            return frozenset()
+        untied = frozenset(() if node else (hints.claim(*claim) for claim in self._claim_keys(pod)))
+        return untied | _left(pod, freed) if (freed := self.pin(pod)) else untied
 
     def _is_coming(self, pod: Pod) -> bool:
         """Whether a claim was allocated for this pod. Pods that only share the claim may never get to the
