@@ -76,6 +76,13 @@ spec:
                     them are an error.
                   type: string
                   enum: [Last]
+                shareWithin:
+                  description: |-
+                    Namespace: only claims of one namespace share a device. The lock gets the key `@namespace`, also
+                    with an empty list of extractors, and in pools that publish their own. Claims that already share a
+                    device keep it. Unset: claims of all namespaces can share a device.
+                  type: string
+                  enum: [Namespace]
                 sharingAffinity:
                   description: |-
                     The affinity keys of all pools of the driver. A claim must supply every one that has no default

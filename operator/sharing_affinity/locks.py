@@ -7,6 +7,10 @@ holder, and releasing a claim twice has no further effect.
 A device is Unreconstructable if the keys of a holder are unknown, or if its holders have different keys. A
 result with admin access is no holder.
 
+Holders that differ only in their namespace shared the device before ``shareWithin`` was set, which is no
+fault. Their device is Locked, with a namespace that no claim has. So no claim joins until one namespace is
+left.
+
 `allocator/search.py` refuses devices that are locked to other keys.
 """
 
@@ -15,11 +19,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import Final
 
 from sharing_affinity.api import KeyMap, Quantity, capacity_names
+from sharing_affinity.api.keys import NAMESPACE_KEY, with_namespace, without_namespace
 
 DeviceId = tuple[str, str, str]
 """Driver, pool and device name."""
+
+_SEVERAL: Final = "(several)"
+"""In place of the namespace in a lock. It is no valid name of a namespace."""
 
 
 class LockState(StrEnum):
@@ -60,6 +69,11 @@ class Occupancy:
     shared: bool
     consumed: Mapping[str, Quantity]
 
+    @property
+    def spans_namespaces(self) -> bool:
+        """Whether only their namespaces keep the holders from having equal keys."""
+        return (NAMESPACE_KEY, _SEVERAL) in self.keys
+
     def preferred(self) -> set[tuple[str, str]]:
         """The preferred keys of all holders, with their values."""
         return {pair for hold in self.holds for pair in hold.preferred}
@@ -80,6 +94,8 @@ def derive(holds: Iterable[Hold], driver: str = "") -> Occupancy:
         state, doubt = LockState.UNRECONSTRUCTABLE, min(doubts)
     elif len(maps) > 1:
         state, doubt = LockState.UNRECONSTRUCTABLE, "its holders yield different keys"
+        if len(settings := {without_namespace(one or ()) for one in maps}) == 1:
+            state, keys, doubt = LockState.LOCKED, with_namespace(settings.pop(), _SEVERAL), ""
     else:
         state, keys, doubt = LockState.LOCKED, maps.pop() or (), ""
     return Occupancy(

@@ -9,7 +9,8 @@ Only slices of the newest generation count. A pool is complete if its SharingAff
 N, there are N slices of both kinds together, and the ResourceSlices declare their own number or N. With fewer
 slices the pool is incomplete. With more slices, or with different numbers, it is invalid.
 
-If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools."""
+If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools. Its field
+``shareWithin`` also applies to pools with extractors of their own."""
 
 from __future__ import annotations
 
@@ -88,6 +89,8 @@ class Pool:
     node_name: str
     preferred: tuple[Extractor, ...] = ()
     """The extractors of preferred keys. They are not among ``extractors``, and never make a pool invalid."""
+    by_namespace: bool = False
+    """The namespace of a claim is one of its keys. This is equal for all affinity pools of a driver."""
 
     @property
     def id(self) -> PoolId:
@@ -218,6 +221,7 @@ def validate(
     emptied = emptied and any((rule_fences or r.stable) and r.fences(driver, name, "") for r in rules)
     tainted |= emptied
     own = bool(all_metadata) or any(s.extractors for s in all_slices)
+    by_namespace = declared is not None and declared.by_namespace
     declared = declared if tainted and not own else None
     preferred = declared.preferred if declared is not None else ()
     if declared is not None and preferred:
@@ -261,6 +265,7 @@ def validate(
         members=facts.members,
         node_name=node_names.pop() if len(node_names) == 1 else "",
         preferred=preferred,
+        by_namespace=by_namespace and facts.affinity,
     )
 
 

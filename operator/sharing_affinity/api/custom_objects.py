@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import sys
 from dataclasses import dataclass
+from typing import Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api.extractors import PRECEDENCE, Extractor, read_driver_extractors, read_extractors
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
+
+SHARE_WITHIN: Final = "shareWithin"
+NAMESPACE: Final = "Namespace"
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +36,8 @@ class AffinityDriver:
     generation: int
     extractors: tuple[Extractor, ...]
     unsupported: tuple[str, ...] = ()
+    by_namespace: bool = False
+    """Only claims of one namespace share a device."""
 
     @property
     def required(self) -> tuple[Extractor, ...]:
@@ -65,10 +71,14 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
     """A SharingAffinityDriver. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, names.DRIVER_KIND)
     spec = root.obj("spec")
-    unsupported = [*spec.unknown("sharingAffinity", PRECEDENCE)]
+    unsupported = [*spec.unknown("sharingAffinity", PRECEDENCE, SHARE_WITHIN)]
+    within = spec.text(SHARE_WITHIN)
+    if within not in ("", NAMESPACE):
+        unsupported.append(f"{spec.at(SHARE_WITHIN)}: {within}")
     return AffinityDriver(
         meta=read_meta(root),
         generation=root.obj("metadata").integer("generation"),
         extractors=read_driver_extractors(spec, unsupported),
         unsupported=tuple(unsupported),
+        by_namespace=bool(within),
     )

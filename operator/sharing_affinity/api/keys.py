@@ -3,13 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 KeyMap = tuple[tuple[str, str], ...]
 """Pairs of key name and value, sorted by name. No value is empty."""
 
+NAMESPACE_KEY: Final = "@namespace"
+"""The key for the namespace of a claim. No extractor can have this name: the schemas refuse the ``@``."""
+
 
 def key_map(pairs: Mapping[str, str]) -> KeyMap:
     return tuple(sorted(pairs.items()))
+
+
+def with_namespace(keys: KeyMap, namespace: str) -> KeyMap:
+    """Add a namespace to the keys of extractors."""
+    return tuple(sorted((*keys, (NAMESPACE_KEY, namespace))))
+
+
+def without_namespace(keys: KeyMap) -> KeyMap:
+    """Return the keys of extractors alone."""
+    return tuple(pair for pair in keys if pair[0] != NAMESPACE_KEY)
 
 
 def render(keys: KeyMap, limit: int = 64) -> str:

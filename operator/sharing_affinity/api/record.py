@@ -3,7 +3,7 @@
 The value is a JSON object: ``{"attempt": id, "allocationTimestamp": RFC 3339 seconds, "results": [{"request",
 "driver", "pool", "device", "shareID", "keys": {name: value}}]}``. Each write has its own ``attempt``.
 ``results`` has an entry for each allocation result. ``shareID`` is empty for a device that is not shared, and
-``keys`` for a device outside affinity pools.
+``keys`` for a device outside affinity pools. ``keys`` are those of extractors, never the claim's namespace.
 
 Locks do not come from the record. But if the record belongs to the stored allocation, and its keys differ
 from those extracted now, the device is Unreconstructable until it is drained.

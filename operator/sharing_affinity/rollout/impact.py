@@ -8,10 +8,11 @@ gets it until they are gone. The rules for holders and locks are the operator's 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap
 from sharing_affinity.api.extractors import same_extractors
+from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.extraction import (
     Evaluator,
     Extracted,
@@ -50,6 +51,13 @@ class PoolChange:
     before: Extractors
     after: Extractors
     devices: tuple[DeviceChange, ...]
+    by_namespace: tuple[bool, bool] = (False, False)
+    """Whether the namespace is a key, before and after."""
+
+    @property
+    def same_scope(self) -> bool:
+        """Whether ``shareWithin`` stays the same."""
+        return self.by_namespace[0] == self.by_namespace[1]
 
     @property
     def same(self) -> bool:
@@ -84,27 +92,32 @@ def impact(
     after: Mapping[str, Extractors],
     claims: Iterable[Claim],
     evaluator: Evaluator,
+    by_namespace: tuple[bool, bool] = (False, False),
 ) -> tuple[PoolChange, ...]:
-    """The change of each pool in ``pools`` (name to devices), idle pools first."""
+    """The change of each pool in ``pools`` (name to devices), idle pools first. ``by_namespace``: whether the
+    namespace is a key, before and after."""
     results: dict[tuple[str, str], list[tuple[Claim, AllocationResult]]] = {}
     for claim in sorted(claims, key=lambda claim: claim.key):
         for result in claim.allocation.results if claim.allocation is not None else ():
             if result.driver == driver and not result.admin:
                 results.setdefault((result.pool, result.device), []).append((claim, result))
 
-    def occupancy(pool: str, device: str, extractors: Extractors) -> Occupancy:
+    def occupancy(pool: str, device: str, extractors: Extractors, separated: bool) -> Occupancy:
         managed = bool(extractors or before[pool])
-        return derive(
-            _hold(*held, extractors, evaluator, managed) for held in results.get((pool, device), ())
-        )
+        holds = (_hold(*held, extractors, evaluator, managed) for held in results.get((pool, device), ()))
+        return derive(map(_with_namespace, holds) if separated else holds)
 
     changes = []
     for pool, listed in pools.items():
         devices = tuple(
-            DeviceChange(name, occupancy(pool, name, before[pool]), occupancy(pool, name, after[pool]))
+            DeviceChange(
+                name,
+                occupancy(pool, name, before[pool], by_namespace[0]),
+                occupancy(pool, name, after[pool], by_namespace[1]),
+            )
             for name in sorted({*listed, *(device for owner, device in results if owner == pool)})
         )
-        changes.append(PoolChange(pool, before[pool], after[pool], devices))
+        changes.append(PoolChange(pool, before[pool], after[pool], devices, by_namespace))
     return tuple(sorted(changes, key=lambda change: (not change.idle, change.pool)))
 
 
@@ -145,6 +158,10 @@ def _hold(
     configs = in_scope_configs(allocation.configs, result.driver, result.request)
     keys, problem = _keys(holder_keys(extract(extractors, configs, evaluator), recorded))
     return Hold(claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed, keys, problem)
+
+
+def _with_namespace(hold: Hold) -> Hold:
+    return hold if hold.keys is None else replace(hold, keys=with_namespace(hold.keys, hold.namespace))
 
 
 def _keys(outcome: Extraction | KeysChanged) -> tuple[KeyMap | None, str]:

@@ -18,6 +18,7 @@ from sharing_affinity.api import (
     parse_affinity_driver,
     parse_claim,
 )
+from sharing_affinity.api.custom_objects import NAMESPACE, SHARE_WITHIN
 from sharing_affinity.api.extractors import LAST, PRECEDENCE, same_extractors
 from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_rollout
 from sharing_affinity.engine import Applied, Engine
@@ -57,6 +58,11 @@ class Snapshot:
     claims: tuple[Claim, ...]
     unreadable: tuple[str, ...]
     declared: dict[str, Any] | None = None
+
+    @property
+    def by_namespace(self) -> bool:
+        """Whether only claims of one namespace share a device."""
+        return self.declared is not None and parse_affinity_driver(self.declared).by_namespace
 
 
 async def read(client: Client, driver: str) -> Snapshot:
@@ -105,20 +111,26 @@ async def start(client: Client, pool: LivePool, rollout: Rollout) -> bool:
     return True
 
 
-async def declare(client: Client, declared: dict[str, Any], extractors: Sequence[Extractor]) -> bool:
-    """Replace the extractors of a SharingAffinityDriver. False, and no change, if its definition is too old
-    to store them. Raises `ApiError` and `NoAnswerError`."""
+async def declare(
+    client: Client, declared: dict[str, Any], extractors: Sequence[Extractor], *, separate: bool = False
+) -> bool:
+    """Replace the extractors of a SharingAffinityDriver. ``separate`` sets ``shareWithin``, which otherwise
+    stays as it is. False, and no change, if its definition is too old to store all this.
+
+    Raises `ApiError` and `NoAnswerError`."""
     metadata = declared["metadata"]
     spec = {
         "sharingAffinity": [extractor.as_json() for extractor in extractors],
         PRECEDENCE: LAST if any(extractor.last_only for extractor in extractors) else None,
+        **({SHARE_WITHIN: NAMESPACE} if separate else {}),
     }
     # Without the resourceVersion: the operator writes the status meanwhile.
     body = {"metadata": {"uid": metadata["uid"]}, "spec": spec}
     for params in ({"dryRun": "All"}, None):
         path = DRIVERS.item("", metadata["name"])
         stored = await client.request("PATCH", path, params=params, body=body, content_type=MERGE_PATCH)
-        if not same_extractors(parse_affinity_driver(stored).extractors, extractors):
+        found = parse_affinity_driver(stored)
+        if not same_extractors(found.extractors, extractors) or (separate and not found.by_namespace):
             return False
     return True
 

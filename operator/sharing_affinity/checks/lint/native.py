@@ -2,7 +2,7 @@
 
 The field ``ResourceSlice.spec.sharingAffinity`` allows shorter names. Its expressions can use only the
 variable ``parameters``. A claim cannot override a key of its DeviceClass. It has no ``default``,
-``configPrecedence`` or ``preferred``, and kube-scheduler ignores the strategy NeverSetLock.
+``configPrecedence``, ``preferred`` or ``shareWithin``, and kube-scheduler ignores the strategy NeverSetLock.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import Final
 from kubernetes_cel import CompileError, Environment
 from sharing_affinity.api import BadObject, MetadataSlice, names
 from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.custom_objects import SHARE_WITHIN
 from sharing_affinity.api.extractors import DEFAULT, PRECEDENCE, PREFERRED
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.checks.lint.slices import LintFinding, finding
@@ -61,6 +62,11 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
     if any(extractor.last_only for extractor in metadata.extractors):
         message = "the native field has no configPrecedence; each request needs one value for each key"
         yield finding(document, f"spec.{PRECEDENCE}", "native", message)
+    if document.raw["kind"] == names.DRIVER_KIND and document.raw["spec"].get(SHARE_WITHIN):
+        message = (
+            f"the native field has no {SHARE_WITHIN}; claims of different namespaces would share devices"
+        )
+        yield finding(document, f"spec.{SHARE_WITHIN}", "native", message)
     for index, extractor in enumerate(metadata.extractors):
         path = f"spec.sharingAffinity[{index}]"
         if extractor.preferred:

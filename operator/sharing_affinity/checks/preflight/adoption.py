@@ -91,8 +91,14 @@ def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespa
         if (problem := engine.observe(Applied(raw)).problem) is not None:
             yield Finding("workloads", UNKNOWN, f"not replayed: {problem}")
     templates = parse_templates(raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind)
-    outlook = replay(engine.inventory(), templates, proposal.drivers)
+    outlook = replay(engine.inventory(), templates, proposal.drivers, namespaces=True)
     yield from _pools(outlook, proposal.drivers, {pool.driver for pool in engine.published()[1]})
+    if outlook.spanning:
+        found = (
+            f"several namespaces share {some(outlook.spanning)}; their pods keep running, and each device "
+            "takes no new claim until one namespace is left"
+        )
+        yield Finding("namespaces", OK, found)
     workloads = {f"{key[1]}/{key[2]}": _workload(raw) for key, raw in objects.items() if key[0] == "Pod"}
     yield from _workloads(outlook.effects, workloads)
     if not outlook.effects:

@@ -32,7 +32,7 @@ async def _plan(client: Client, args: argparse.Namespace) -> int:
 
     wanted = _wanted(args)
     now = await _read(client, args)
-    changes = _changes(now, args.driver, wanted.of)
+    changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
     evaluator, classes = CelEvaluator(), await classes_of(client, args.driver)
     sets = {(change.before, change.after) for change in changes if change.before}
     claims = sorted(
@@ -63,12 +63,19 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
                 f"SharingAffinityDriver {args.driver} does not exist; check the file with "
                 "`sharing-affinity preflight -f`, and create it with kubectl"
             )
-        changes = _changes(now, args.driver, wanted.of)
+        if now.by_namespace and wanted.by_namespace is False:
+            # An outdated file must not let tenants share devices again, not even with --force.
+            raise CommandError(
+                f"SharingAffinityDriver {args.driver} has shareWithin, and the file does not; add the field "
+                "to the file, or remove it from the object with kubectl"
+            )
+        changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
         of_object = [change for change in changes if now.declared and not now.pools[change.pool].metadata]
         others = [change for change in changes if change not in of_object]
         skipped, pending, raced = await _roll_out(client, now.pools, others, args)
-        if of_object:
-            skipped += await _declare(client, now, of_object, args)
+        # shareWithin also changes the pools that have extractors of their own.
+        if concerned := [*of_object, *(change for change in others if not change.same_scope)]:
+            skipped += await _declare(client, now, concerned, args)
         for change in skipped:
             if change.pool not in explained:
                 explained.add(change.pool)
@@ -129,16 +136,18 @@ async def _declare(
     name = f"SharingAffinityDriver {now.declared['metadata']['name']}"
     if args.pool:
         raise CommandError(f"{name} has one list of extractors for all pools; leave out --pool")
-    if all(change.same for change in changes):
+    if all(change.same and change.same_scope for change in changes):
         return []
     refused = [c for c in changes if (c.breaks and not args.force) or (args.idle_only and not c.idle)]
     if refused:
         return refused
-    if not await declare(client, now.declared, changes[0].after):
+    first, pool = changes[0], now.pools[changes[0].pool]
+    extractors = (pool.declared or ()) if pool.metadata else first.after
+    if not await declare(client, now.declared, extractors, separate=not first.same_scope):
         raise CommandError(
             f"{name}: the API server would drop fields; upgrade the custom resource definitions"
         )
-    print(f"{name}: {printing.difference(changes[0])}")
+    print(f"{name}: {printing.difference(first)}")
     return []
 
 
@@ -217,14 +226,20 @@ def _wanted(args: argparse.Namespace) -> Wanted:
     return found
 
 
-def _changes(now: Snapshot, driver: str, wanted: Callable[[str, LivePool], tuple[Extractor, ...]]) -> Any:
+def _changes(
+    now: Snapshot,
+    driver: str,
+    wanted: Callable[[str, LivePool], tuple[Extractor, ...]],
+    by_namespace: bool | None = None,
+) -> Any:
     from sharing_affinity.extraction import CelEvaluator
     from sharing_affinity.rollout.impact import impact
 
     devices = {name: pool.devices for name, pool in now.pools.items()}
     before = {name: pool.extractors for name, pool in now.pools.items()}
     after = {name: wanted(name, pool) for name, pool in now.pools.items()}
-    return impact(driver, devices, before, after, now.claims, CelEvaluator())
+    scopes = (now.by_namespace, now.by_namespace if by_namespace is None else by_namespace)
+    return impact(driver, devices, before, after, now.claims, CelEvaluator(), scopes)
 
 
 ACTIONS = {"plan": _plan, "apply": _apply, "hold": _hold, "status": _status}

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from sharing_affinity.api import Extractor, keys
+from sharing_affinity.api.custom_objects import SHARE_WITHIN
 from sharing_affinity.api.extractors import PRECEDENCE
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.locks import Occupancy
@@ -31,6 +32,9 @@ def show(changes: Iterable[PoolChange], stranded: Sequence[StrandedClaim]) -> No
     for change in changes:
         print(f"pool {change.pool}: {difference(change)}")
         print("".join(_problems(change)), end="")
+        for device in change.devices:
+            if device.after.spans_namespaces:
+                print(f"  device {device.device}: its pods stay; no new claim until one namespace is left")
     if any(change.breaks for change in changes):
         print(f"\n{REMEDY}")
     if stranded:
@@ -75,12 +79,14 @@ def difference(change: PoolChange) -> str:
     was_last, is_last = (any(e.last_only for e in side) for side in (change.before, change.after))
     if was_last != is_last:
         told.append(f"{'sets' if is_last else 'removes'} {PRECEDENCE}")
+    if not change.same_scope:
+        told.append(f"{'sets' if change.by_namespace[1] else 'removes'} {SHARE_WITHIN}")
     return "; ".join(told) or "no change"
 
 
 def state(device: Occupancy, extractors: Sequence[Extractor]) -> str:
     """The device's state; a pool without extractors is not managed by the operator."""
-    return device.state.value if extractors or device.doubt else "Unmanaged"
+    return device.state.value if extractors or device.doubt or device.keys else "Unmanaged"
 
 
 def lock(device: Occupancy, extractors: Sequence[Extractor]) -> str:
@@ -94,7 +100,7 @@ def as_json(change: PoolChange) -> dict[str, Any]:
         "pool": change.pool,
         "before": [extractor.name for extractor in change.before],
         "after": [extractor.name for extractor in change.after],
-        "changes": not change.same,
+        "changes": not (change.same and change.same_scope),
         "breaks": change.breaks,
         "devices": [_device(device, change) for device in change.devices],
     }

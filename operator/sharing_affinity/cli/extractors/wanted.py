@@ -20,11 +20,12 @@ Extractors = tuple[Extractor, ...]
 @dataclass(frozen=True, slots=True)
 class Wanted:
     """``of`` takes the name and the state of a pool, and returns its extractors after the change.
-    ``manifest``: the change is a whole SharingAffinityDriver."""
+    ``manifest``: the change is a whole SharingAffinityDriver. Only that has ``by_namespace``."""
 
     driver: str
     of: Callable[[str, LivePool], Extractors]
     manifest: bool = False
+    by_namespace: bool | None = None
 
 
 def read(args: argparse.Namespace) -> Wanted:
@@ -41,7 +42,12 @@ def read(args: argparse.Namespace) -> Wanted:
         raise CommandError(f"set --driver to a {names.DRIVER_KIND} of {args.extractors}: {', '.join(found)}")
     declared = tuple(sorted(chosen[0].extractors, key=lambda extractor: extractor.name))
     # The extractors that a driver publishes itself have priority.
-    return Wanted(chosen[0].meta.name, lambda _, pool: pool.extractors if pool.metadata else declared, True)
+    return Wanted(
+        chosen[0].meta.name,
+        lambda _, pool: pool.extractors if pool.metadata else declared,
+        True,
+        chosen[0].by_namespace,
+    )
 
 
 def _is_list(text: str) -> bool:

@@ -43,6 +43,10 @@ MIXED_HOLDERS: Final = Obstacle(
     "its holders have different or unknown keys, so it would accept no new claim",
     "correct the other findings, or let these holders end",
 )
+OTHER_NAMESPACE: Final = Obstacle(
+    "it shares a device with another namespace today, and a new pod in its place would find no device",
+    "add devices, or run fewer namespaces on these devices",
+)
 _REMEDIES: Final = {
     Cause.NO_KEYS: "give the extractor a default, or set the key in a config for the driver",
     Cause.CONFLICTING_VALUES: (

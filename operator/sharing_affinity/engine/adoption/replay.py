@@ -5,6 +5,7 @@ Running pods keep their devices, so the question is what happens to their succes
 1. Each claim is tried alone on empty devices. This finds what can never be allocated.
 2. The present allocations are added. Where holders of a device have different keys, the oldest keeps the
    device, and the others look for a new one. This finds what ran only because settings were mixed.
+   On request, holders that differ only in their namespace are treated alike.
 
 Only obstacles that come with the fence are reported. A pod that kube-scheduler cannot place either is not.
 """
@@ -36,12 +37,14 @@ _OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF
 @dataclass(frozen=True, slots=True)
 class Outlook:
     """``tried`` is the number of pods, and of claims and templates without a pod, that use the drivers.
-    ``withheld`` has driver, name and problem of the pools that the operator would not use."""
+    ``withheld`` has driver, name and problem of the pools that the operator would not use. ``spanning`` are
+    the devices that several namespaces would keep in spite of ``shareWithin``, as pool/device."""
 
     effects: tuple[Effect, ...] = ()
     tried: int = 0
     withheld: tuple[tuple[str, str, str], ...] = ()
     complete: bool = True
+    spanning: tuple[str, ...] = ()
 
 
 def replay(
@@ -49,16 +52,19 @@ def replay(
     templates: Iterable[Claim],
     drivers: Collection[str],
     more: Callable[[], bool] = lambda: True,
+    *,
+    namespaces: bool = False,
 ) -> Outlook:
     """Find the effects of the drivers' SharingAffinityDrivers, which are in ``inventory``.
 
     ``templates`` are the claims that templates make, named as their templates. When ``more()`` is false, the
-    replay ends with the effects so far.
+    replay ends with the effects so far. With ``namespaces``, a pod has an effect if it runs only because it
+    shares a device with another namespace.
     """
     found: list[Effect] = []
     try:
         trial = Trial(inventory, drivers, more)
-        walk = _Replay(trial, inventory, templates, drivers)
+        walk = _Replay(trial, inventory, templates, drivers, namespaces)
         for effect in walk.effects():
             found.append(effect)
     except OutOfTime:
@@ -69,20 +75,26 @@ def replay(
         if status.name in drivers
         for pool, state, message in status.withheld
     )
-    return Outlook(tuple(sorted(set(found))), walk.tried, withheld)
+    return Outlook(tuple(sorted(set(found))), walk.tried, withheld, spanning=tuple(sorted(walk.spanning)))
 
 
 class _Replay:
     def __init__(
-        self, trial: Trial, inventory: Inventory, templates: Iterable[Claim], drivers: Collection[str]
+        self,
+        trial: Trial,
+        inventory: Inventory,
+        templates: Iterable[Claim],
+        drivers: Collection[str],
+        namespaces: bool = False,
     ) -> None:
-        self._trial, self._drivers = trial, drivers
+        self._trial, self._drivers, self._namespaces = trial, drivers, namespaces
         self._claims = {claim.key: claim for claim in inventory.claims}
         self._templates = {template.key: template for template in templates}
         live = (pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting)
         self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
         self._obstacles: dict[Hashable, tuple[Obstacle, ...]] = {}
         self.tried = 0
+        self.spanning: list[str] = []
 
     def effects(self) -> Iterator[Effect]:
         yield from self._extended_resources()
@@ -185,12 +197,16 @@ class _Replay:
         trial = self._trial
         trial.take("ResourceClaim", (claim for claim in self._claims.values() if claim.allocation))
         displaced: set[tuple[str, str]] = set()
+        guests: set[tuple[str, str]] = set()
         for pool in (pool for pool in trial.state.pools.values() if pool.driver in self._drivers):
             for device in pool.listed:
                 occupancy = trial.state.ledger.occupancy((*pool.id, device.name))
-                if occupancy.state is not LockState.UNRECONSTRUCTABLE:
+                if spanning := self._namespaces and occupancy.spans_namespaces:
+                    self.spanning.append(f"{pool.name}/{device.name}")
+                    guests |= {(hold.namespace, hold.claim) for hold in occupancy.holds}
+                elif occupancy.state is not LockState.UNRECONSTRUCTABLE:
                     continue
-                if device.device.allow_multiple:
+                if device.device.allow_multiple and not spanning:
                     yield Effect("device", f"{pool.name}/{device.name}", effects.MIXED_HOLDERS)
                 holders = [(self._claims[h.namespace, h.claim], h.keys) for h in occupancy.holds]
                 holders.sort(key=lambda holder: (holder[0].meta.created, holder[0].key))
@@ -203,8 +219,9 @@ class _Replay:
         # Pods that only join locks come after those that may set them.
         for pod in sorted(moving, key=lambda pod: any(c.only_joins for _, c in self._entries(pod))):
             decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)
+            is_guest = any((pod.meta.namespace, entry.claim) in guests for entry in pod.claims)
             for obstacle in _of_decision(decision, (Cause.LOCKED, *Cause)):
-                yield Effect("pod", _named(pod), obstacle)
+                yield Effect("pod", _named(pod), effects.OTHER_NAMESPACE if is_guest else obstacle)
 
 
 def _of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:

@@ -20,7 +20,7 @@ from sharing_affinity.api.lenient import lenient_device
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId
-from sharing_affinity.pools import PoolState, for_scheduler
+from sharing_affinity.pools import Pool, PoolState, for_scheduler
 
 _ONLY_WITHHELD: Final = (
     PoolState.UNFENCED,
@@ -72,8 +72,12 @@ def has_spare_devices(state: ClusterState, pod_claims: PodClaims) -> bool:
         matches.where.keeps_clean(state.options.clean_reserve, wanted)
         for way in pod_claims.holding()
         for matches in way.matches
-        if any(extractors for _, extractors in matches.sets)
+        if any(_has_locks(state.pools[next(iter(pools))]) for pools in matches.sets.values())
     )
+
+
+def _has_locks(pool: Pool) -> bool:
+    return bool(pool.extractors) or pool.by_namespace
 
 
 def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node) -> Problem:

@@ -10,7 +10,7 @@ from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.keys import render
+from sharing_affinity.api.keys import NAMESPACE_KEY, render
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
 from sharing_affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
@@ -122,7 +122,10 @@ def _affinity_reason(
     if occupancy.keys != extraction.keys:
         joins = problem.claims[leaf.claim].only_joins and not _may_be_set(problem, candidate, extraction)
         if joins or occupancy.state is LockState.LOCKED:
-            differing = ", ".join(sorted({name for name, _ in {*occupancy.keys} ^ {*extraction.keys}}))
+            keys = {name for name, _ in {*occupancy.keys} ^ {*extraction.keys}}
+            # Further names would tell which settings the other namespace has in common with the claim.
+            foreign = occupancy.holds and NAMESPACE_KEY in keys
+            differing = NAMESPACE_KEY if foreign else ", ".join(sorted(keys))
             cause = Cause.NO_LOCK if joins else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
     if candidate.id in problem.unsettled:

@@ -25,6 +25,7 @@ from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
@@ -321,7 +322,12 @@ class Placer:
             selected = [solution.selected[(index, i)] for i in range(len(claim.requests))]
             content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid)
             results = tuple(
-                RecordedResult(entry["request"], *choice.candidate.id, entry.get("shareID", ""), choice.keys)
+                RecordedResult(
+                    entry["request"],
+                    *choice.candidate.id,
+                    entry.get("shareID", ""),
+                    without_namespace(choice.keys) if choice.candidate.pool.by_namespace else choice.keys,
+                )
                 for entry, choice in zip(content["devices"]["results"], chosen, strict=True)
             )
             identity = (*claim.key, claim.meta.uid, claim.meta.resource_version)

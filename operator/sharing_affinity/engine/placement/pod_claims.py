@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec
 from sharing_affinity.api.classes import DeviceConfig
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.api.lenient import lenient_claim
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
@@ -22,6 +23,7 @@ from sharing_affinity.engine.state.device_index import Matches, NotReady, Signat
 from sharing_affinity.engine.types import NotServed, PodKey, PoolId, Reason, Unplaced
 from sharing_affinity.extraction import (
     ClaimError,
+    Extracted,
     Extraction,
     RequestKeys,
     SliceError,
@@ -334,6 +336,8 @@ class ClaimReader:
             return found
         configs = in_scope_configs(self._configs(pod_claims, index, name), pool.driver, name)
         outcome = self._state.extractions.outcome(pool.extractors, configs)
+        if pool.by_namespace and isinstance(outcome, Extracted):
+            outcome = Extracted(with_namespace(outcome.keys, pod_claims.ours[index].meta.namespace))
         if not isinstance(outcome, Awaited):
             pod_claims.keys[key] = outcome
             self._state.extractor_health.note(pod_claims.ours[index].meta.uid, name, pool, outcome)

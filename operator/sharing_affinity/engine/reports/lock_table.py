@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Extractor, Quantity, names, quantity
 from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -21,7 +22,7 @@ from sharing_affinity.engine.types import (
     SliceStatus,
 )
 from sharing_affinity.extraction import Failure
-from sharing_affinity.locks import Occupancy
+from sharing_affinity.locks import Hold, Occupancy
 from sharing_affinity.pools import ExtractorSet, Pool, PoolState, describe
 
 
@@ -85,7 +86,13 @@ def _device(
     state, reason = DeviceState(occupancy.state.value), occupancy.doubt
     if not known and occupancy.holds:
         state, reason = DeviceState.UNKNOWN, "its pool is not complete; what it holds stays held"
-    rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else occupancy.keys
+    elif occupancy.spans_namespaces:
+        reason = "claims of several namespaces hold it; it takes no new claim until one namespace is left"
+    rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None
+
+    def is_rightful(hold: Hold) -> bool:
+        return rightful is not None and hold.keys is not None and without_namespace(hold.keys) == rightful
+
     holders = tuple(
         Holder(
             hold.namespace,
@@ -99,7 +106,7 @@ def _device(
         )
         for hold in sorted(
             occupancy.holds,
-            key=lambda h: (h.keys == rightful, h.namespace, h.claim, h.uid, h.request, h.share_id),
+            key=lambda h: (is_rightful(h), h.namespace, h.claim, h.uid, h.request, h.share_id),
         )
     )
     return DeviceLock(
@@ -253,4 +260,5 @@ def _hold_facts(occupancy: Occupancy) -> list[object]:
 
 
 def _pool_facts(pool: Pool) -> object:
-    return (pool.id, pool.generation, pool.state.value, pool.message, pool.extractors, len(pool.devices))
+    keys = (pool.extractors, pool.by_namespace)
+    return (pool.id, pool.generation, pool.state.value, pool.message, *keys, len(pool.devices))

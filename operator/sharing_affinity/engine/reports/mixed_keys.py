@@ -2,6 +2,7 @@
 
 The operator never causes this, but another allocator can. Only stored allocations with known keys are proof.
 The record of a lost write holds a device as well, but may be left over from a pod that has ended.
+The namespace does not count here: pods may have shared a device before ``shareWithin`` was set.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from sharing_affinity.api import KeyMap
+from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import MixedDevice, Notice
@@ -28,10 +30,11 @@ def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold
         claim = state.claims.get((hold.namespace, hold.claim))
         if hold.keys is None or claim is None or (allocation := claim.allocation) is None:
             continue
-        groups[hold.keys].append(hold)
-        since[hold.keys] = min(allocation.timestamp, since.get(hold.keys, allocation.timestamp))
+        keys = without_namespace(hold.keys)
+        groups[keys].append(hold)
+        since[keys] = min(allocation.timestamp, since.get(keys, allocation.timestamp))
         if claim.record is not None and allocation.fits(claim.record):
-            ours.add(hold.keys)
+            ours.add(keys)
     order = sorted(groups, key=lambda keys: (keys not in ours, -len(groups[keys]), since[keys], keys))
     return {keys: groups[keys] for keys in order}
 

@@ -7,6 +7,8 @@ the two differ, the device is Unreconstructable: no new claim gets it until it i
 An unallocated claim is a holder as well, while the write that its record announces may still succeed. Then
 devices and keys come from the record, and the capacity from the claim.
 
+Where the namespace is a key, it always comes from the claim's metadata, which nobody can change.
+
 If keys are not extracted yet, the lock of the device is unknown until they are. Preferred keys are
 extracted as well, but the lock does not wait for them.
 """
@@ -27,6 +29,7 @@ from sharing_affinity.api import (
     RecordedResult,
     RequestSpec,
 )
+from sharing_affinity.api.keys import with_namespace, without_namespace
 from sharing_affinity.engine.queue.extraction_queue import Awaited, ExtractionQueue
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.types import EXTRACTING, PoolId
@@ -102,7 +105,7 @@ class Holders:
         for result in allocation.results:
             if result.admin:
                 continue
-            keys, doubt = self._keys(uid, allocation, result, recorded.get(result.identity))
+            keys, doubt = self._keys(claim, allocation, result, recorded.get(result.identity))
             if doubt is EXTRACTING:
                 self._unextracted[uid] = None
             preferred = self._preferred(uid, allocation, result)
@@ -125,7 +128,9 @@ class Holders:
             pool = self._pools.get((result.driver, result.pool))
             spec = asked.get(result.request)
             consumed = _demand(spec, pool, result.device) if spec is not None and result.share_id else {}
-            keys = result.keys if pool is None or pool.affinity else ()
+            keys = without_namespace(result.keys) if pool is None or pool.affinity else ()
+            if pool is not None and pool.by_namespace:
+                keys = with_namespace(keys, claim.meta.namespace)
             hold = Hold(claim.meta.uid, *claim.key, result.request, result.share_id, consumed, keys)
             yield (result.driver, result.pool, result.device), hold
 
@@ -142,7 +147,7 @@ class Holders:
         return found.keys
 
     def _keys(
-        self, uid: str, allocation: Allocation, result: AllocationResult, recorded: KeyMap | None
+        self, claim: Claim, allocation: Allocation, result: AllocationResult, recorded: KeyMap | None
     ) -> tuple[KeyMap | None, str]:
         """The keys of an allocation result, or ``None`` and why they are unknown."""
         pool = self._pools.get((result.driver, result.pool))
@@ -157,10 +162,10 @@ class Holders:
         if isinstance(outcome, Awaited):
             return None, EXTRACTING
         if isinstance(outcome, SliceError):
-            self._health.note(uid, result.request, pool, outcome)
+            self._health.note(claim.meta.uid, result.request, pool, outcome)
         match holder_keys(outcome, recorded):
             case Extracted(keys):
-                return keys, ""
+                return with_namespace(keys, claim.meta.namespace) if pool.by_namespace else keys, ""
             case KeysChanged():
                 return None, "the pool's extractors changed since one of its claims was allocated"
             case Unsatisfied(missing):

@@ -163,4 +163,4 @@ class PoolTracker:
 
 
 def _judged_by(pool: Pool) -> tuple[object, ...]:
-    return (pool.affinity, pool.declared, pool.extractors, pool.preferred)
+    return (pool.affinity, pool.declared, pool.extractors, pool.preferred, pool.by_namespace)
