@@ -1,6 +1,7 @@
 """The recipes for real drivers in examples/, and where their comments say that the pods go."""
 
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -26,6 +27,14 @@ PLACES = {
         "inference-3": [],
     },
 }
+#: The pods of any-subnet, each with its device and the one subnet in its allocation. None: the pod waits.
+ANY_SUBNET = {
+    "only-b": ("eth1", "subnet-b"),
+    "b-or-a": ("eth1", "subnet-b"),
+    "a-or-b": ("eth2", "subnet-a"),
+    "c-or-b": ("eth1", "subnet-b"),
+    "c-or-d": None,
+}
 
 
 def path(recipe):
@@ -36,6 +45,13 @@ def objects(recipe, *kinds):
     """The objects of these kinds, in the order of the file."""
     found = yaml.safe_load_all(Path(path(recipe)).read_text())
     return [one for one in found if one and one["kind"] in kinds]
+
+
+def device_and_subnet(allocation: dict[str, Any] | None) -> tuple[str, str] | None:
+    if not allocation:
+        return None
+    (result,), (config,) = allocation["devices"]["results"], allocation["devices"]["config"]
+    return result["device"], config["opaque"]["parameters"]["subnetID"]
 
 
 def devices(allocation):
