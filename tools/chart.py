@@ -149,7 +149,7 @@ def _template(document: Json) -> str:
             _deployment(document, name, expressions)
         case "ClusterRole" if name == "operator":
             rules = [patch["value"] for patch in yaml.safe_load((ROOT / EVICTION).read_text())]
-            evicts = 'eq (include "sharing-affinity.lockPreemption" .) "evict"'
+            evicts = 'or .Values.operator.repack (eq (include "sharing-affinity.lockPreemption" .) "evict")'
             document |= {"rules": document.pop("rules"), expressions.items_if(evicts, rules): None}
         case "NetworkPolicy":
             enabled = ".Values.networkPolicy.enabled"

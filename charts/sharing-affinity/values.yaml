@@ -26,6 +26,8 @@ operator:
   extractorErrors: abort
   # For a pod that waits for a lock. off: nothing. close: close a device to less important pods. evict: also evict its holders; this lets the operator evict pods.
   lockPreemption: "off"
+  # For a pod that waits for a lock, move the replicas of a device to other devices with their values. This lets the operator evict pods.
+  repack: false
   # Flags of `sharing-affinity run`, such as --self-tainting-drivers=nic.example.com
   extraArgs: []
   # The priority class of the pods.

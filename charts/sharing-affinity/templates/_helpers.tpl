@@ -13,6 +13,12 @@
 {{- with include "sharing-affinity.lockPreemption" . }}
 - --lock-preemption={{ . }}
 {{- end }}
+{{- if .Values.operator.repack }}
+{{- if regexMatch "--pod-conditions[= ](?i:false)" (join " " .Values.operator.extraArgs) }}
+{{- fail "repacking stores its plans in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
+{{- end }}
+- --repack=true
+{{- end }}
 {{- if (.Values.autoscaling).enabled }}
 {{- if contains "--placeholder-" (join " " .Values.operator.extraArgs) }}
 {{- fail "the policy for pause pods does not follow operator.extraArgs: remove --placeholder-*, and set autoscaling.image" }}

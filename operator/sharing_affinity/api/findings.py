@@ -344,7 +344,7 @@ class Cause(Enum):
     COULD_REPACK = (
         "replicas are spread over more devices than they need, and moving {victims} pod(s) would free device "
         "{device}",
-        "start the operator with --repack to move them",
+        "start the operator with --repack=true to move them",
         Actor.ADMINISTRATOR,
     )
     SPREAD_OUT = (

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from sharing_affinity.engine import PodKey, PoolLocks
-from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.engine.types import Options
 from sharing_affinity.inspection import leadership, preemption
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.runtime.kube import kinds, snapshot
@@ -33,9 +33,9 @@ class ClosedDevices:
         self._waiters: dict[DeviceId, PodKey] = {}
         self.unseen: list[dict[str, Any]] = []
 
-    async def read(self, mode: LockPreemption) -> None:
+    async def read(self, options: Options) -> None:
         """Read the plans, unless the operator makes none. Raises `ApiError`, `NoAnswerError`."""
-        if mode is LockPreemption.OFF:
+        if not options.plans:
             self._waiters, self.unseen = {}, []
             return
         sight = await snapshot.look(self._client, [kinds.PODS], self._namespace, _UNBOUND)
@@ -52,7 +52,7 @@ class ClosedDevices:
             await asyncio.sleep(pause)
             before, began = self._waiters, time.monotonic()
             try:
-                await self.read((await leadership.options(self._client)).lock_preemption)
+                await self.read(await leadership.options(self._client))
             except (ApiError, NoAnswerError):
                 continue  # as the watches do
             pause = max(_PAUSE, (time.monotonic() - began) / _SHARE)

@@ -38,6 +38,7 @@ async def load(
     nodes = offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
     simulation = of_objects([*sight.objects, *nodes], options_of(args, learnt), client.server_time)
     simulation.outage = leadership.outage(leader)
+    simulation.repacked = leader.repacked if leader and leader.options and leader.options.repack else None
     return namespace, simulation, _access.as_json(sight)
 
 

@@ -1,4 +1,4 @@
-"""The flags for the preemption of locks. Standard library only, until the options are needed."""
+"""The flags for the preemption of locks and repacking. Standard library only at the top."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 from sharing_affinity.cli import _arguments
 
-_NUMBERS = ("closed_share", "close_after", "reopen_after", "eviction_deadline")
+_PLAIN = ("closed_share", "close_after", "reopen_after", "eviction_deadline", "repack", "repack_moves")
 
 
 def add_mode(parser: argparse._ActionsContainer) -> None:
@@ -25,6 +25,19 @@ def add_mode(parser: argparse._ActionsContainer) -> None:
         metavar="SHARE",
         help="share of a driver's devices that one namespace may close, from 0 to 1; one pod always may "
         "(default: 0.25)",
+    )
+    parser.add_argument(
+        "--repack",
+        type=_arguments.truth,
+        metavar="BOOL",
+        help="for a pod that waits for a lock, move the replicas of a device to other devices with their "
+        "values (default: false)",
+    )
+    parser.add_argument(
+        "--repack-moves",
+        type=_arguments.whole_number,
+        metavar="NUMBER",
+        help="move at most this many pods of one namespace within an hour (default: 20)",
     )
 
 
@@ -48,7 +61,7 @@ def options(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.engine.types import LockPreemption
 
     flags = vars(args)
-    given = {name: flags[name] for name in _NUMBERS if flags.get(name) is not None}
+    given = {name: flags[name] for name in _PLAIN if flags.get(name) is not None}
     if flags.get("lock_preemption"):
         given["lock_preemption"] = LockPreemption(args.lock_preemption)
     return given

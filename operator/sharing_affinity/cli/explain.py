@@ -116,7 +116,7 @@ def run(args: argparse.Namespace) -> int:
         from sharing_affinity.cli import _live
 
         namespace, simulation, unseen = _access.ask(args, lambda client: _live.load(client, namespace, args))
-        if args.lock_preemption:
+        if args.lock_preemption or args.repack:
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
     if name:
         content = explanation(simulation, (namespace, name))

@@ -96,7 +96,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
         engine.observe(Applied(raw), time.time())
     snapshot.settle(engine)
     closed = _closed.ClosedDevices(client, namespace)
-    await closed.read(options.lock_preemption)
+    await closed.read(options)
     locks, shown = engine.lock_table(), None
 
     def show_changes() -> None:

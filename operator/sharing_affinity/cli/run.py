@@ -208,10 +208,10 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.runtime.process import logs, memory
     from sharing_affinity.runtime.settings import Settings
 
-    if args.lock_preemption == "evict" and not args.pod_conditions:
+    if (args.lock_preemption == "evict" or args.repack) and not args.pod_conditions:
         raise CommandError(
-            "--lock-preemption=evict needs --pod-conditions=true: a condition of the waiting pod stores the "
-            "plan, so that the next leader does not evict again"
+            f"{'--repack=true' if args.repack else '--lock-preemption=evict'} needs --pod-conditions=true: a "
+            "condition of the waiting pod stores the plan, so that the next leader does not evict again"
         )
     try:
         gates: dict[str, Any] = parse_gates(args.feature_gates)

@@ -17,6 +17,7 @@ examples:
   sharing-affinity simulate -f nodes.yaml -k overlays/production
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
   sharing-affinity simulate --cluster -f new.yaml --lock-preemption=evict
+  sharing-affinity simulate --cluster -f new.yaml --repack=true
 
 Exit code: 0 whether or not all pods were placed, 2 for bad input, 3 without
 access to the cluster.
@@ -128,6 +129,7 @@ def run(args: argparse.Namespace) -> int:
         ),
     )
     plans.show(content["pods"])
+    plans.show_moves(simulation.moves)
     formats.table(
         "Claims",
         ("CLAIM", "DEVICES"),

@@ -22,6 +22,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     plan = engine.scale_up_at_once(now)
     served = Counter(plan.served.values())
     search = engine.drains(now, lambda: f"drain-{next(serial)}")
+    repacking = engine.drains(now, str, repacking=True)
     names = (
         {driver for driver, _ in engine.affinity_pools()}
         | {group.driver for group in waiting}
@@ -29,6 +30,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     )
     drivers = []
     for name in sorted(names, key=lambda name: (not name, name)):
+        emptied = [drain for drain in repacking.drains if drain.device.id[0] == name]
         drivers.append(
             {
                 "driver": name or None,
@@ -36,11 +38,18 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
                 "waiting": _waiting(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
                 "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],
+                "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
             }
         )
     placed = sum(isinstance(decision, Placed) for decision in simulation.decisions.values())
     placed += sum(1 for key in simulation.joined if _driver_of(simulation, key, names))
-    return {"drivers": drivers, "fittingPods": placed, "drainsComplete": search.complete}
+    complete = search.complete and repacking.complete
+    won = {"repacked": _won(*simulation.repacked)} if simulation.repacked else {}
+    return {"drivers": drivers, "fittingPods": placed, "drainsComplete": complete, **won}
+
+
+def _won(devices: int, moves: int) -> JSON:
+    return {"devices": devices, "moves": moves}
 
 
 def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from sharing_affinity.engine.evaluations import final_answer
-from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.inspection import offline
 from sharing_affinity.inspection.simulation import Simulation
 
@@ -20,7 +19,7 @@ def check_stored(simulation: Simulation) -> None:
 def plan_all(simulation: Simulation) -> None:
     """Make the plans for the given state alone: no pending pod gets its devices."""
     engine, now = simulation.engine, simulation.now
-    if engine.options.lock_preemption is LockPreemption.OFF:
+    if not engine.options.plans:
         return
     check_stored(simulation)
     for key in engine.pods():

@@ -24,7 +24,6 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.inspection import controller_manager, preemption
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kinds, volumes, workloads
@@ -120,11 +119,10 @@ class _Loader:
         return simulation
 
     def _prepare_preemption(self, now: float) -> None:
-        mode = self._engine.options.lock_preemption
-        if mode is not LockPreemption.OFF:
+        if self._engine.options.plans:
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
-        if mode is LockPreemption.EVICT:
+        if self._engine.options.evicts:
             for raw in budgets.with_status(self._inventory, self._pods):
                 self._engine.observe(Applied(raw), EPOCH)
 

@@ -1,7 +1,7 @@
 """Runs the engine on the objects of files: decides on all pending pods until nothing changes.
 
 The result depends only on the input. Names, share IDs and times are derived from UIDs, and missing UIDs from
-names. Time stands still, and only a rollout releases devices.
+names. Time stands still, and only a rollout or repacking releases devices.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from sharing_affinity.engine import (
 )
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
-from sharing_affinity.inspection import controller_manager, kube_scheduler
+from sharing_affinity.inspection import controller_manager, kube_scheduler, repacking
 from sharing_affinity.inspection.loading import build as build
 from sharing_affinity.inspection.loading import load as load
 from sharing_affinity.inspection.simulation import JSON
@@ -53,7 +53,7 @@ def run(simulation: Simulation) -> Simulation:
     """Decide on all pending pods, in the operator's order, until nothing changes."""
     engine, decisions = simulation.engine, simulation.decisions
     settle(simulation)
-    while controller_manager.roll(simulation):
+    while controller_manager.roll(simulation) or repacking.play(simulation, settle):
         settle(simulation)
     for key in simulation.pods:
         # Equal pods share an answer, which may name a claim of another pod.

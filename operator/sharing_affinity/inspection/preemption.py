@@ -44,5 +44,6 @@ def plan_fields(plan: Preempting) -> JSON:
         "holders": plan.holders,
         "evicts": plan.evicts,
         "victims": [pod_fields(key) for key in sorted(plan.victims)],
+        **({"repacks": True} if plan.repacks else {}),
         **({"preempted": [pod_fields(key) for key in sorted(plan.preempted)]} if plan.preempted else {}),
     }

@@ -50,6 +50,10 @@ class Simulation:
     misfits: dict[PodKey, Finding] = field(default_factory=dict)
     """Pending pods whose claims were allocated without a decision on them: those that fit on the node of the
     claims, and why the others do not."""
+    moves: list[JSON] = field(default_factory=list)
+    """What repacking has done."""
+    repacked: tuple[int, int] | None = None
+    """The devices that repacking has freed under the cluster's leader, and the pods that it has moved."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""
@@ -81,6 +85,7 @@ class Simulation:
                 for key in sorted(self.claims)
             ],
             "devices": list(devices.values()),
+            **({"moves": self.moves} if self.engine.options.repack else {}),
         }
 
     def _pod(self, key: PodKey) -> JSON:

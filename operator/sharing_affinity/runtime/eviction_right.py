@@ -1,4 +1,4 @@
-"""Tells an operator with ``--lock-preemption=evict`` whether it may evict.
+"""Tells an operator with ``--lock-preemption=evict`` or ``--repack`` whether it may evict.
 
 Otherwise the missing right would show only when an important pod waits. It stops nothing else, and it can be
 granted or taken away while the operator runs.
@@ -16,7 +16,10 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 
 RIGHT: Final = "create pods/eviction"
-REMEDY: Final = "set the Helm value operator.lockPreemption=evict, or apply manifests/overlays/evict"
+REMEDY: Final = (
+    "set the Helm value operator.lockPreemption=evict, or apply manifests/overlays/evict; "
+    "for repacking, operator.repack=true or manifests/overlays/repack"
+)
 _WHILE_MISSING: Final = 5.0
 _WHILE_GRANTED: Final = 60.0
 """Seconds between two questions."""

@@ -25,7 +25,6 @@ import structlog
 from sharing_affinity import __version__
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.runtime import (
     audit,
     eviction_right,
@@ -124,7 +123,7 @@ class Replica:
                 changed=lambda: _ignore(loop.call_soon_threadsafe(self._lead_changed)),
                 restored=lambda error: _ignore(loop.call_soon_threadsafe(self._fail, error)),
                 annotations=lambda: leader_report.encode(
-                    identity, settings.engine, self._obstacles(), self._forbidden()
+                    identity, settings.engine, self._obstacles(), self._forbidden(), self.metrics.repacked
                 ),
                 random=random,
             )
@@ -274,7 +273,7 @@ class Replica:
         self._run(self.controller.run(), "controller")
         self._run(self.controller.lost_writes.run(), "lost writes")
         self._run(server_version.follow(self.client, self.controller.ask, kubernetes), "server version")
-        if self.settings.engine.lock_preemption is LockPreemption.EVICT:
+        if self.settings.engine.evicts:
             self._run(self._eviction_right.follow(self.client), "eviction right")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")

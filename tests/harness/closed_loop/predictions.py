@@ -160,6 +160,7 @@ def of_questions(cluster):
             [engine.explain(key, now) for key in engine.pods()],
             engine.scale_up_at_once(now),
             engine.drains(now, (f"drain-{n}" for n in range(10**6)).__next__),
+            engine.drains(now, str, repacking=True),
             engine.releases(now),
         )
 
@@ -170,6 +171,7 @@ def of_questions(cluster):
     answers()
     cluster.extract()
     first = answers()
-    require(answers() == first, "a question gets the same answer again")
+    differing = [pair for pair in zip(first, answers(), strict=True) if pair[0] != pair[1]]
+    require(not differing, "a question gets the same answer again", differing)
     require(state() == before, "a question changes nothing")
     require(engine.fingerprint() == cluster.restarted().engine.fingerprint(), "memory equals the objects")

@@ -71,7 +71,11 @@ class Watched:
         return not self.asks_of[plan.pod[1]].claims(plan.pod[1]).keys() <= self.scene().held.keys()
 
     def _note_failure(self, plan):
-        if plan.repacks and plan.since <= self.upset:
+        """kube-scheduler keeps no room for the waiter, which preempts only lower priorities."""
+        scene = self.scene()
+        rivals = (ask for ask in map(scene.asks.get, scene.pods_on(plan.node)) if ask != workloads.AGENT)
+        rivalled = any(not ask.wants and ask.priority >= scene.asks[plan.pod[1]].priority for ask in rivals)
+        if rivalled or (plan.repacks and plan.since <= self.upset):
             self.log.append(("fail", plan.pod[1]))
         else:
             super()._note_failure(plan)
@@ -101,7 +105,7 @@ def could_repack(cluster, waiter):
             and not any(deed == "move" and what.startswith(f"{one.app}-") for deed, what, *_ in cluster.log)
             for one in asks
         )
-        if len(asks) == 1 and simple and node not in cluster.drained | cluster.dead:
+        if len(asks) == 1 and simple and scene.has_room(waiter, node) and node not in cluster.drained:
             scene.where[waiter] = node
             if _moves(cluster, scene, pods, closed | {(node, device)}, waiter):
                 return True

@@ -5,6 +5,7 @@ from collections import Counter
 import pytest
 from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History
+from harness.closed_loop.repackings import Repackings
 
 
 def play(kind, seeds):
@@ -26,6 +27,10 @@ def test_some_contests():
     assert play(Contest, range(15))["evict"] >= 8
 
 
+def test_some_repackings():
+    assert play(Repackings, range(15))["move"] >= 6
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("start", range(0, 2000, 250))
 def test_2000_histories(start):
@@ -36,3 +41,9 @@ def test_2000_histories(start):
 @pytest.mark.parametrize("start", range(0, 1000, 250))
 def test_1000_contests(start):
     assert play(Contest, range(start, start + 250))["evict"] >= 125
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("start", range(0, 1000, 250))
+def test_1000_repackings(start):
+    assert play(Repackings, range(start, start + 250))["move"] >= 100

@@ -30,7 +30,8 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
     else:
         yield Finding("leader", OK, f"{leader.identity} leads and allocates")
     if leader.leads and eviction_right.RIGHT in leader.missing_permissions:
-        found = f"the operator has --lock-preemption=evict, but it may not: {eviction_right.RIGHT}"
+        flag = "--repack" if leader.options and leader.options.repack else "--lock-preemption=evict"
+        found = f"the operator has {flag}, but it may not: {eviction_right.RIGHT}"
         yield Finding("eviction", WRONG, found, eviction_right.REMEDY)
     # The right to node groups matters only if there is one, and its own check says so.
     others = (right for right in leader.missing_permissions if NODE_GROUPS.resource not in right)

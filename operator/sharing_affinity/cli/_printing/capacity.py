@@ -29,6 +29,10 @@ def show(content: JSON, *, wide: bool) -> None:
         _show_locks(driver["locks"], wide)
         _show_waiting(driver)
         _show_drains(driver["drains"], wide)
+        if (could := driver["repacking"])["devices"]:
+            print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
+    if won := content.get("repacked"):
+        print(f"Under this leader, repacking has freed {won['devices']} device(s) by {won['moves']} move(s).")
     if content["fittingPods"]:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"]:

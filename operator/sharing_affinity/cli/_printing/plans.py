@@ -1,4 +1,4 @@
-"""Prints what the preemption of locks does for waiting pods."""
+"""Prints what the preemption of locks and repacking do for waiting pods."""
 
 from __future__ import annotations
 
@@ -31,3 +31,8 @@ def show(pods: Iterable[Mapping[str, Any]]) -> None:
     ]
     if rows:
         formats.table("Preemption of locks", ("POD", "CLOSED", "HOLDERS", "VICTIMS"), rows)
+
+
+def show_moves(moves: Iterable[Mapping[str, Any]]) -> None:
+    if rows := [(pod_name(m), m["oldNode"], m["newNode"] or "-", pod_name(m["for"])) for m in moves]:
+        formats.table("Repacking", ("MOVED", "FROM", "TO", "FOR"), rows)

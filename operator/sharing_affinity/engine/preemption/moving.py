@@ -57,9 +57,10 @@ class Moving:
         """Whether a replacement is not ready."""
         return bool(self._moves.unready(self._repacking))
 
-    def is_stranded(self) -> bool:
-        """Whether a replacement waits for room that no longer exists."""
-        return self._plan.problem == NO_ROOM and bool(self._moves.unplaced(self._repacking))
+    def is_stranded(self, now: float) -> bool:
+        """Whether a replacement has had no room in two checks. At the first, it may have lacked a volume."""
+        lasts = self._plan.problem == NO_ROOM and now > self._plan.paused_at
+        return lasts and bool(self._moves.unplaced(self._repacking))
 
     def _victims(self) -> list[Pod]:
         order = self._plan.content.victims

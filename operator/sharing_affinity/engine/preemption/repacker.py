@@ -26,7 +26,7 @@ from sharing_affinity.engine.placement.sample import ALL_NODES
 from sharing_affinity.engine.placement.scores import Scorer
 from sharing_affinity.engine.preemption.holders import Allowance, holders_of, live_victims
 from sharing_affinity.engine.preemption.outcome import Outcome, devices_of, without
-from sharing_affinity.engine.relocation import Lock, Relocation, replaced_pods
+from sharing_affinity.engine.relocation import Lock, Relocation, mover_of, replaced_pods
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.moves import Move, Mover
@@ -59,8 +59,9 @@ class Repacker:
             return []  # it has returned after a move that failed
         elsewhere = {other.node for other in lock.devices if other is not device}
         for owner in {pod.owner_uid for pod in pods}:
-            replicas = self._replicas.of(owner)
-            if not (self._replicas.is_healthy(owner) and all(pod.node_name for pod in replicas)):
+            replicas = [pod for pod in self._replicas.with_ending(owner) if not pod.finished]
+            steady = all(pod.node_name and not pod.meta.deleting for pod in replicas)
+            if not (steady and self._replicas.is_healthy(owner)):
                 return []
             # Rule 3, before any move is played. It is the usual reason in a cluster that is repacked.
             left = elsewhere | {pod.node_name for pod in replicas if pod not in pods}
@@ -87,19 +88,18 @@ class Repacker:
         self, attempt: Attempt, node: Node, devices: Collection[DeviceId], movers: Sequence[Mover]
     ) -> tuple[list[Move] | None, Outcome | None]:
         """The moves, and what the waiter then gets. Raises `Abort` and `NotReady`."""
-        state, moved = self._state, {mover.pod.meta.uid for mover in movers}
-        ending = [
-            holder
-            for holder in holders_of(state, devices)
-            if holder.ending and not any(pod.meta.uid in moved for pod in holder.leaving)
-        ]
+        state = self._state
         with WhatIf(state) as world:
+            relocation = Relocation(state, self._placer, world, self._now)
+            for holder in (holder for holder in holders_of(state, devices) if holder.ending):
+                relocation.leave(mover_of(state, pod) for pod in holder.leaving)
+                world.hold(holder.claim.meta.uid, ())
             world.count(attempt.pod, node.name)
-            moves = self.move(Relocation(state, self._placer, world, self._now), devices, movers, node.name)
+            moves = self.move(relocation, devices, movers, node.name)
             if moves is None:
                 return None, None
             world.count(attempt.pod, "")
-            outcome = without(attempt.again(lambda device: device not in devices), node, ending)
+            outcome = without(attempt.again(lambda device: device not in devices), node, ())
         return moves, outcome if outcome is not None and not outcome.preempted.pods else None
 
     def move(

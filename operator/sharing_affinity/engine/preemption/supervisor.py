@@ -191,7 +191,7 @@ class Supervisor:
         if plan.problem and outranked:
             return Ending.OUTRANKED
         patient = has_evicted(state, plan) if content.victims else away and plan.like is not None
-        patient = patient and not (moving and moving.is_stranded())
+        patient = patient and not (moving and moving.is_stranded(now))
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
         plan.check_at = now + (REPEAT if plan.problem or moving else CHECK)

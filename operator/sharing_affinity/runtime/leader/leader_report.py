@@ -40,10 +40,16 @@ class Leader:
     options: Options | None = None
     obstacles: tuple[str, ...] = ()
     missing_permissions: tuple[str, ...] = ()
+    repacked: tuple[int, int] = (0, 0)
+    """The devices that repacking has freed under this process, and the pods that it has moved."""
 
 
 def encode(
-    identity: str, options: Options, obstacles: Sequence[str], missing_permissions: Sequence[str] = ()
+    identity: str,
+    options: Options,
+    obstacles: Sequence[str],
+    missing_permissions: Sequence[str] = (),
+    repacked: tuple[int, int] = (0, 0),
 ) -> dict[str, str]:
     """Encode the report of this process."""
     report = {
@@ -64,6 +70,11 @@ def encode(
         "lockPreemption": options.lock_preemption,
         "closeAfterSeconds": options.close_after,
         "closedShare": options.closed_share,
+        "spreadDevices": options.spread_devices,
+        "repack": options.repack,
+        "repackMoves": options.repack_moves,
+        "repackedDevices": repacked[0],
+        "movedPods": repacked[1],
     }
     return {ANNOTATION: json.dumps(report)}
 
@@ -98,8 +109,14 @@ def decode(raw: Mapping[str, Any]) -> Leader:
                 close_after=float(report.data["closeAfterSeconds"]),
                 closed_share=float(report.data["closedShare"]),
             )
+        # A version that does not report the limit of spreading has none.
+        options = replace(
+            options, spread_devices=report.integer("spreadDevices"), repack=report.flag("repack")
+        )
+        options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))
+        repacked = report.integer("repackedDevices"), report.integer("movedPods")
         obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
-        return Leader(holder, False, report.text("version"), options, obstacles, missing)
+        return Leader(holder, False, report.text("version"), options, obstacles, missing, repacked)
     except (BadObject, KeyError, TypeError, ValueError):
         return Leader(holder)
 

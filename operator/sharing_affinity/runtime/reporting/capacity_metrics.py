@@ -12,10 +12,19 @@ from typing import Final, NamedTuple
 
 from prometheus_client import Gauge, Histogram
 
+from sharing_affinity.api import KeyMap
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.quantity import NANO
 from sharing_affinity.engine import PoolId
-from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, tally
+from sharing_affinity.engine.reports.capacity import (
+    Availability,
+    DeviceUse,
+    Obstacle,
+    Use,
+    by_lock,
+    surplus,
+    tally,
+)
 from sharing_affinity.engine.reports.waiting import Category
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Series
@@ -28,6 +37,34 @@ CAPACITIES: Final = 8
 Labels = tuple[str, ...]
 WaitingPods = Counter[tuple[str, Category, Cause]]
 """The number of pods by driver, category and cause."""
+_Loads = tuple[tuple[str, int, int], ...]
+"""The name, the total and the used billionths of each capacity."""
+
+
+class _Locks:
+    """The sums of each lock of a driver, and the ``surplus`` of all."""
+
+    def __init__(self) -> None:
+        self._sums: dict[KeyMap, Counter[tuple[str, Use | None]]] = {}
+        self.surplus = 0
+
+    def count(self, shared: Iterable[tuple[KeyMap, _Loads]], step: int) -> None:
+        for lock, loads in shared:
+            sums = self._sums.setdefault(lock, Counter())
+            self.surplus -= _surplus(sums)
+            sums["", None] += step
+            for name, total, used in loads:
+                sums[name, None] += step * total
+                sums[name, Use.USED] += step * used
+            self.surplus += _surplus(sums)
+            if not sums["", None]:
+                del self._sums[lock]
+
+
+def _surplus(sums: Counter[tuple[str, Use | None]]) -> int:
+    """The entry without a name is the number of devices, and those without a use are totals."""
+    capacities = ((sums[name, None], used) for (name, use), used in sums.items() if use is Use.USED)
+    return surplus(sums["", None], capacities) if sums["", None] else 0
 
 
 class _Share(NamedTuple):
@@ -35,6 +72,8 @@ class _Share(NamedTuple):
 
     nodes: tuple[str, ...]
     amounts: tuple[tuple[Labels, int], ...]
+    shared: tuple[tuple[KeyMap, _Loads], ...]
+    """For each shared device, its lock and its load."""
 
 
 class CapacityMetrics:
@@ -56,6 +95,10 @@ class CapacityMetrics:
                     "category",
                     "cause",
                 ),
+                (
+                    "surplus_devices",
+                    "Locked devices that would be clean if the holders of each lock were packed.",
+                ),
                 ("missing_nodes", "New nodes that the waiting pods need."),
                 ("pods_needing_nodes", "Waiting pods that new nodes would serve."),
             )
@@ -64,6 +107,7 @@ class CapacityMetrics:
         self._label = BoundedLabel(DRIVERS)
         self._pools: dict[PoolId, _Share] = {}
         self._sums: dict[str, Counter[Labels]] = {}
+        self._locks: dict[str, _Locks] = {}
         self._waiting: WaitingPods = Counter()
         self._missing: Counter[str] = Counter()
         self._served: Counter[str] = Counter()
@@ -72,13 +116,16 @@ class CapacityMetrics:
     def note_pool(self, pool: PoolId, devices: Sequence[DeviceUse] | None) -> None:
         """Replace the share of a pool. None: the pool is gone."""
         sums = self._sums.setdefault(pool[0], Counter())
+        locks = self._locks.setdefault(pool[0], _Locks())
         if (before := self._pools.pop(pool, None)) is not None:
             sums.subtract(dict(before.amounts))
+            locks.count(before.shared, -1)
         if devices is not None:
             self._pools[pool] = share = _share(devices)
             sums.update(dict(share.amounts))
+            locks.count(share.shared, 1)
         if not sums["pools",]:
-            del self._sums[pool[0]]
+            del self._sums[pool[0]], self._locks[pool[0]]
         self._changed = True
 
     def pools_on(self, node: str) -> list[PoolId]:
@@ -96,7 +143,7 @@ class CapacityMetrics:
             self._wait_seconds.labels(label).observe(seconds)
 
     def clear(self) -> None:
-        self._pools, self._sums, self._waiting = {}, {}, Counter()
+        self._pools, self._sums, self._locks, self._waiting = {}, {}, {}, Counter()
         self.note_scale_up(ScaleUp())
         self.show()
 
@@ -118,6 +165,7 @@ class CapacityMetrics:
             if driver in self._sums:
                 self._wait_seconds.labels(label)
                 _add_devices(values, label, self._sums[driver])
+                values["surplus_devices"][label,] += self._locks[driver].surplus
         for (driver, category, cause), number in self._waiting.items():
             values["waiting_pods"][self._label.of(driver), category, cause.name] += number
         for name, series in self._series.items():
@@ -131,7 +179,13 @@ def _share(devices: Sequence[DeviceUse]) -> _Share:
     amounts += ((("devices", state), number) for state, number in sums.devices.items())
     amounts += ((("unusable_devices", why), number) for why, number in sums.obstacles.items())
     amounts += ((("capacity", *key), amount) for key, amount in sums.amounts.items() if amount)
-    return _Share(tuple({device.node for device in devices}), tuple(amounts))
+    shared = tuple(
+        (lock, tuple((name, total.nano, used) for name, total, used in device.capacity))
+        for (_, lock), locked in by_lock(devices).items()
+        for device in locked
+        if not device.occupancy.dedicated
+    )
+    return _Share(tuple({device.node for device in devices}), tuple(amounts), shared)
 
 
 def _add_devices(values: dict[str, Counter[Labels]], label: str, sums: Counter[Labels]) -> None:

@@ -64,6 +64,12 @@ class Metrics:
         self.evictions = self._counter(
             "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"
         )
+        self._moved_pods = self._counter("moved_pods", "Pods that repacking has evicted.")
+        self._repacked_devices = self._counter(
+            "repacked_devices", "Devices that waiting pods got by repacking."
+        )
+        self.repacked = 0, 0
+        """The values of these two counters, devices first."""
         waits = self._histogram(
             "pod_wait_seconds",
             "Time from a pod's creationTimestamp until the allocations of its claims are written.",
@@ -181,6 +187,9 @@ class Metrics:
         """Count what has happened to the plans of waiting pods."""
         self.closed_devices.set(review.closed)
         self.closings.inc(review.closings)
+        self._moved_pods.inc(review.moved)
+        self._repacked_devices.inc(review.repacked)
+        self.repacked = self.repacked[0] + review.repacked, self.repacked[1] + review.moved
         for ending in review.endings:
             self.reopenings.labels(ending.value).inc()
 
