@@ -1,6 +1,6 @@
 """How many pods run in tight clusters, as a share of those that run with pure packing.
 
-    python -m bench density [--nodes 50] [--seeds 3]
+    python -m bench density [--nodes 50] [--seeds 2]
 
 Each node has two devices with 4, 8 or 16 slots, and there are three zones. Deployments of 2 to 30 replicas,
 each with its own value, need all devices if they are packed. They are in five namespaces. Pure packing is
@@ -8,8 +8,8 @@ each with its own value, need all devices if they are packed. They are in five n
 
 at once:  all Deployments are pending from the start.
 in turn:  each comes when the one before is placed.
-scaling:  in turn, and then 100 times one of them gets a new size, five minutes apart. A ReplicaSet first
-          removes pods that wait, then those on its fullest nodes. The mean of the last 50 steps counts.
+scaling:  in turn, and then 60 times one of them gets a new size, five minutes apart. A ReplicaSet first
+          removes pods that wait, then those on its fullest nodes. The mean of the last 30 steps counts.
 
 The shares are means over the seeds and sizes, with the range. No figure depends on the machine.
 """
@@ -34,7 +34,7 @@ from sharing_affinity.inspection import controller_manager, offline, repacking
 from sharing_affinity.manifests.documents import Document
 from sharing_affinity.nodes.domains import ZONE
 
-SLOTS, NAMESPACES, STEPS = (4, 8, 16), 5, 100
+SLOTS, NAMESPACES, STEPS = (4, 8, 16), 5, 60
 PACKING = "--clean-reserve=1"
 SETTINGS: dict[str, dict[str, Any]] = {
     PACKING: {"clean_reserve": 1.0},
@@ -134,7 +134,7 @@ def main(argv: Sequence[str]) -> int:
         prog="python -m bench density", description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
     parser.add_argument("--nodes", type=int, default=50)
-    parser.add_argument("--seeds", type=int, default=3)
+    parser.add_argument("--seeds", type=int, default=2)
     args = parser.parse_args(argv)
     clusters, packed, missed = list(product(SLOTS, range(args.seeds))), [], []
     print(f"{'':20}{'':9}{'pods':>6}{'range':>12}{'in 2 zones':>12}{'moves':>7}")

@@ -86,8 +86,8 @@ class AsPods:
         self._rollout("daemonset", f"affinity-driver-{profile}", DRIVER_NAMESPACES[profile])
         product.wait_published(self._cluster, self._node.name, profile, "--no-affinity" not in flags)
 
-    def operators(self, *flags: str, evict: bool = False) -> None:
-        self._apply("overlays/evict" if evict else "overlays/default", *LEASE, *flags)
+    def operators(self, *flags: str, evict: bool = False, overlay: str = "default") -> None:
+        self._apply(f"overlays/{'evict' if evict else overlay}", *LEASE, *flags)
         self._rollout("deployment", OPERATOR, NAMESPACE)
         wait_for("one of the operators leads", self._leader_or_none)
 

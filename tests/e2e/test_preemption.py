@@ -1,4 +1,4 @@
-"""An eviction with real kubelets, and with operator and driver as pods from the shipped manifests."""
+"""Evictions and repacking with real kubelets. Operator and driver are pods from the shipped manifests."""
 
 import json
 
@@ -17,11 +17,11 @@ REPLICAS = 2
 
 
 @pytest.fixture
-def scene(two_nodes, namespace):
+def scene(two_nodes, namespace, request):
     scene = Scene(two_nodes, AsPods(two_nodes, two_nodes.nodes()[0]), namespace)
     try:
         two_nodes.apply(demo.URGENT)
-        scene.product.operators(*STEADY_LEASE, SETTLE, evict=True)
+        scene.product.operators(*STEADY_LEASE, SETTLE, overlay=getattr(request, "param", "evict"))
         start_driver(scene)
         yield scene
     finally:
@@ -32,24 +32,24 @@ def scene(two_nodes, namespace):
         scene.product.stop()
 
 
-def serve(scene, subnet):
+def serve(scene, subnet, count=REPLICAS):
     """Start a Deployment."""
     template, labels = demo.claim_template("web", subnet), {"app": "web"}
     template["metadata"]["namespace"] = scene.namespace
     pods = {"metadata": {"labels": labels}, "spec": demo.pod("web", "web", images.TEST)["spec"]}
-    spec = {"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": pods}
+    spec = {"replicas": count, "selector": {"matchLabels": labels}, "template": pods}
     metadata = {"name": "web", "namespace": scene.namespace}
     deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
     scene.cluster.apply(template, deployment)
 
 
-def replicas(scene, without=frozenset()):
+def replicas(scene, without=frozenset(), count=REPLICAS):
     """The names of the Deployment's pods, once all are there."""
 
     def complete():
         pods = scene.get(f"/api/v1/namespaces/{scene.namespace}/pods?labelSelector=app=web")["items"]
         names = {pod["metadata"]["name"] for pod in pods} - without
-        return names if len(names) == REPLICAS else None
+        return names if len(names) == count else None
 
     return wait_for("the Deployment has its pods", complete)
 
@@ -93,3 +93,50 @@ def test_the_nic_changes_its_subnet_after_an_eviction(scene):
     assert programmed(scene, "eth2") == {"subnet": "a"}
     assert pods_with_event(scene, "FailedPrepareDynamicResources") == set()
     assert "claim refused" not in in_driver(scene, "logs")
+
+
+def fill(scene, subnet, slots):
+    """Start a pod that takes this many slots."""
+    template, pod = demo.claim_template("filler", subnet), demo.pod("filler", "filler", images.TEST)
+    template["spec"]["spec"]["devices"]["requests"][0]["exactly"]["capacity"] = {"requests": {"slots": slots}}
+    for raw in (template, pod):
+        raw["metadata"]["namespace"] = scene.namespace
+    scene.cluster.apply(template, pod)
+    assert scene.place("filler") == ("eth1", subnet)
+
+
+@pytest.mark.parametrize("scene", ["repack"], indirect=True)
+def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
+    fill(scene, "a", "14")
+    serve(scene, "a", 4)
+    assert sorted(scene.place(name)[0] for name in replicas(scene, count=4)) == [
+        "eth1",
+        "eth1",
+        "eth2",
+        "eth2",
+    ]
+    scene.delete("filler")
+    budgets = f"/apis/policy/v1/namespaces/{scene.namespace}/poddisruptionbudgets"
+    spec = {"minAvailable": 3, "selector": {"matchLabels": {"app": "web"}}}
+    scene.cluster.request("POST", budgets, {"metadata": {"name": "web"}, "spec": spec})
+    wait_for("all are healthy", lambda: scene.get(f"{budgets}/web")["status"].get("currentHealthy") == 4)
+    since = scene.get(f"{budgets}/web")["metadata"]["resourceVersion"]
+
+    scene.pod("waiter", "c")
+
+    device, _ = scene.place("waiter")
+    (other,) = {"eth1", "eth2"} - {device}
+    assert programmed(scene, device) == {"subnet": "c"}
+    assert scene.locks() == {device: ("Locked", {"subnet": "c"}, 1), other: ("Locked", {"subnet": "a"}, 4)}
+    wait_for("each victim has an Event", lambda: len(pods_with_event(scene, "EvictedFromDevice")) == 2)
+    history = scene.cluster.kubectl(
+        "get", "--raw", f"{budgets}?watch=1&resourceVersion={since}&timeoutSeconds=1"
+    )
+    assert min(json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()) == 3
+    assert pods_with_event(scene, "FailedPrepareDynamicResources") == set()
+    assert "claim refused" not in in_driver(scene, "logs")
+
+    def won():
+        return json.loads(product.command(scene.cluster, "capacity", "-o", "json"))["repacked"]
+
+    wait_for("capacity shows what was won", lambda: won() == {"devices": 1, "moves": 2})

@@ -122,6 +122,15 @@ def test_lock_preemption_that_cannot_work_is_refused(
     assert problem in run(*command, *values, check=False)
 
 
+def test_repacking(helm, kubectl, home):
+    found = rendered(helm, "--set=operator.repack=true")
+    assert found == kustomized(kubectl, "overlays/repack")
+    assert pod_of(found, "operator")["spec"]["containers"][0]["args"] == ["run", "--repack=true"]
+    values = "--set=operator.repack=true", "--set-string=operator.extraArgs={--pod-conditions=false}"
+    command = [helm, "template", "sharing-affinity", str(CHART), "--kube-version=1.37.0"]
+    assert "remove --pod-conditions=false" in run(*command, *values, check=False)
+
+
 def test_autoscaling(helm, kubectl, home):
     assert rendered(helm, "--set=autoscaling.enabled=true") == kustomized(kubectl, "overlays/autoscaling")
     image = "example.com:5000/pause@sha256:" + "a" * 64

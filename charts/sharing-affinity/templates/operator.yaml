@@ -482,7 +482,7 @@ rules:
   verbs:
   - create
   - patch
-{{- if eq (include "sharing-affinity.lockPreemption" .) "evict" }}
+{{- if or .Values.operator.repack (eq (include "sharing-affinity.lockPreemption" .) "evict") }}
 - apiGroups:
   - ''
   resources:

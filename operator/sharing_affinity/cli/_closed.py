@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from sharing_affinity.engine import PodKey, PoolLocks
-from sharing_affinity.engine.types import Options
+from sharing_affinity.engine.types import Options, makes_plans
 from sharing_affinity.inspection import leadership, preemption
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.runtime.kube import kinds, snapshot
@@ -35,7 +35,7 @@ class ClosedDevices:
 
     async def read(self, options: Options) -> None:
         """Read the plans, unless the operator makes none. Raises `ApiError`, `NoAnswerError`."""
-        if not options.plans:
+        if not makes_plans(options):
             self._waiters, self.unseen = {}, []
             return
         sight = await snapshot.look(self._client, [kinds.PODS], self._namespace, _UNBOUND)

@@ -94,14 +94,13 @@ class Options:
     repack_moves: int = 20
     """The most pods of one namespace that are moved within an hour."""
 
-    @property
-    def plans(self) -> bool:
-        """Whether waiting pods get plans."""
-        return self.repack or self.lock_preemption != LockPreemption.OFF
 
-    @property
-    def evicts(self) -> bool:
-        return self.repack or self.lock_preemption == LockPreemption.EVICT
+def makes_plans(options: Options) -> bool:
+    return options.repack or options.lock_preemption != LockPreemption.OFF
+
+
+def uses_evictions(options: Options) -> bool:
+    return options.repack or options.lock_preemption == LockPreemption.EVICT
 
 
 @dataclass(frozen=True, slots=True)

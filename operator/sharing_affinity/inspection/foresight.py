@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sharing_affinity.engine.evaluations import final_answer
+from sharing_affinity.engine.types import makes_plans
 from sharing_affinity.inspection import offline
 from sharing_affinity.inspection.simulation import Simulation
 
@@ -19,7 +20,7 @@ def check_stored(simulation: Simulation) -> None:
 def plan_all(simulation: Simulation) -> None:
     """Make the plans for the given state alone: no pending pod gets its devices."""
     engine, now = simulation.engine, simulation.now
-    if not engine.options.plans:
+    if not makes_plans(engine.options):
         return
     check_stored(simulation)
     for key in engine.pods():

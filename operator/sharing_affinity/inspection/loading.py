@@ -24,6 +24,7 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.inspection import controller_manager, preemption
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kinds, volumes, workloads
@@ -119,10 +120,10 @@ class _Loader:
         return simulation
 
     def _prepare_preemption(self, now: float) -> None:
-        if self._engine.options.plans:
+        if makes_plans(self._engine.options):
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
-        if self._engine.options.evicts:
+        if uses_evictions(self._engine.options):
             for raw in budgets.with_status(self._inventory, self._pods):
                 self._engine.observe(Applied(raw), EPOCH)
 

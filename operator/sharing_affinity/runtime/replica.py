@@ -25,6 +25,7 @@ import structlog
 from sharing_affinity import __version__
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Engine
+from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.runtime import (
     audit,
     eviction_right,
@@ -273,7 +274,7 @@ class Replica:
         self._run(self.controller.run(), "controller")
         self._run(self.controller.lost_writes.run(), "lost writes")
         self._run(server_version.follow(self.client, self.controller.ask, kubernetes), "server version")
-        if self.settings.engine.evicts:
+        if uses_evictions(self.settings.engine):
             self._run(self._eviction_right.follow(self.client), "eviction right")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from random import Random
 
 from harness.closed_loop import node_promises, predictions, troubles, workloads
@@ -10,6 +11,8 @@ from harness.closed_loop.history import History
 from harness.closed_loop.predictions import require
 from harness.closed_loop.workloads import Ask, Want
 from sharing_affinity.engine.types import Evict
+from sharing_affinity.inspection import foresight, offline
+from sharing_affinity.manifests.documents import Document
 
 
 def is_movable(ask):
@@ -151,6 +154,20 @@ def of_waiting_pods(cluster):
     require(not servable, "a pod that repacking could serve is served", servable)
 
 
+def of_simulate(cluster):
+    """With repacking alone, `simulate` says how many pods of each workload wait in the end."""
+    simulation = offline.build(map(Document, cluster.objects.values()), cluster.options, now=cluster.now)
+    foresight.check_stored(simulation)
+    said = [pod["name"] for pod in offline.run(simulation).as_json()["pods"] if not pod["node"]]
+    played = cluster.fork()
+    played.come_to_rest()
+    predicted, found = (
+        Counter(asks[pod].app for pod in pods if asks[pod].wants)
+        for asks, pods in ((cluster.asks_of, said), (played.asks_of, played.waiting()))
+    )
+    require(predicted == found, "simulate comes true", predicted - found, found - predicted)
+
+
 class Repackings(History):
     def __init__(self, seed):
         super().__init__(seed)
@@ -168,8 +185,10 @@ class Repackings(History):
             cluster.run()
         harmless = [self._service, self._deploy, self._hide, cluster.fail_over, cluster.fail_over]
         upsetting = [self._scale, self._scale, self._delete, self._rival, self._retire]
-        for _ in range(3):
+        for turn in range(3):
             self._waiter()
+            if not (turn or cluster.autoscaling or cluster.options.lock_preemption != "off"):
+                self._check(of_simulate)
             for _ in range(2):
                 cluster.run()
                 cluster.wait(random.choice((0, TICK, 2 * TICK)))

@@ -38,13 +38,13 @@ class Moving:
                 del repacking.awaited[owner]
         repacking.paused = bool(plan.problem)
         places = [(move.node, *(device for device, _ in move.holds)) for move in moves.open(repacking)]
-        unready = moves.unready(repacking)
-        seen = places, repacking.paused, moves.unplaced(repacking), moves.unbound(repacking), unready
+        begun = len(plan.content.victims) - len(self._victims())
+        if begun > repacking.done and not self.is_waiting():
+            repacking.done, plan.progress_at, plan.evict_at = begun, now, 0.0
+        seen = places, repacking.paused, moves.unplaced(repacking), moves.unbound(repacking)
         if seen == repacking.seen:
             return Changes()
-        if repacking.lacked and not unready:
-            plan.progress_at, plan.evict_at = now, 0.0
-        repacking.seen, repacking.lacked = seen, bool(unready)
+        repacking.seen = seen
         moves.wake(repacking)
         return self._state.plans.released(repacking.moves)
 

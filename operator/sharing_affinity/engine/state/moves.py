@@ -45,8 +45,8 @@ class Repacking:
     paused: bool = False
     seen: object = None
     """What waiting pods depend on, as of the last review."""
-    lacked: bool = False
-    """Whether a replacement was not ready then."""
+    done: int = 0
+    """The number of moves whose replacement has become ready."""
 
 
 class Moves:

@@ -35,7 +35,7 @@ from sharing_affinity.engine.state.moves import Move, Moves, Repacking
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.rests import Rests
 from sharing_affinity.engine.state.services import Services
-from sharing_affinity.engine.types import Changes, Notice, Options, PodKey, PoolId
+from sharing_affinity.engine.types import Changes, Notice, Options, PodKey, PoolId, makes_plans
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.pools import Pool
 
@@ -110,7 +110,7 @@ class Plans:
         self._pools, self._freed = pools, freed
         self.endings = 0
         """Grows by one for each plan that ends."""
-        self.enabled = options.plans
+        self.enabled = makes_plans(options)
         self.services, self.moves = Services(), Moves(pods)
         self.by_pod: dict[PodKey, Plan] = {}
         self.by_device: dict[DeviceId, Plan] = {}

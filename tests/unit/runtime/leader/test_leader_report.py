@@ -12,6 +12,7 @@ from sharing_affinity.runtime.leader.leader_report import ANNOTATION, Leader, de
 
 OPTIONS = Options(False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True)
 OPTIONS = replace(OPTIONS, packing=False, clean_reserve=0.25, most_allocated=True)
+OPTIONS = replace(OPTIONS, spread_devices=2, repack=True, repack_moves=5)
 
 
 def lease(holder, written):

@@ -116,3 +116,12 @@ def test_the_wait_lasts_from_creation_to_the_written_allocation(monkeypatch):
         leader.reporting.observed(PODS, [Upsert({**pod, "spec": {**pod["spec"], "nodeName": "node-a"}})])
         leader.reporting.allocated(placed, decision)
     assert (leader["pod_wait_seconds_count"], leader["pod_wait_seconds_sum"]) == ({(): 1}, {(): 90})
+
+
+def test_the_surplus_of_a_lock_follows_its_holders():
+    world = nics(*holder("a", "A", slots="8"), *holder("b", "A", "node-a/eth2", "8"))
+    leader = Leader(world)
+    assert leader["surplus_devices"] == {(): 1}
+    world.show(*holder("c", "A"))
+    leader.update(POOL)
+    assert leader["surplus_devices"] == {}

@@ -1,0 +1,211 @@
+"""Repacking on a busy cluster, played in the model. Each node has one device with four slots."""
+
+import pytest
+from harness.closed_loop import predictions
+from harness.closed_loop.cluster import TICK, Cluster
+from harness.closed_loop.repackings import WatchedCluster
+from harness.closed_loop.workloads import Ask, Machine, Want
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.plans import storing
+
+ONE_DEVICE = Machine({"eth0": 0})
+WEB, WAITER = Ask("web", (Want("a"),)), Ask("waiter", (Want("w"),))
+
+
+def spread(web=WEB, replicas=6, mode="off", most=0, **options):
+    """Each of three nodes has two replicas."""
+    cluster = WatchedCluster(ONE_DEVICE, mode, most, **options)
+    cluster.on_plan = predictions.of_lock_plan
+    for zone in "aba":
+        cluster.add_node(zone)
+    start(cluster, web, replicas)
+    return cluster
+
+
+def start(cluster, ask, replicas=1):
+    pods = cluster.deploy(ask, replicas)
+    cluster.run()
+    return pods
+
+
+def done(cluster, deed):
+    return [entry[1] for entry in cluster.log if entry[0] == deed]
+
+
+def outcome(cluster):
+    """The number of moves, and the workloads that wait in the end."""
+    cluster.come_to_rest()
+    return len(done(cluster, "move")), sorted(cluster.asks_of[pod].app for pod in cluster.waiting())
+
+
+def reopened(cluster):
+    return [message for reason, _, message in cluster.events if reason == "DeviceReopened"]
+
+
+@pytest.mark.parametrize("controller", ["ReplicaSet", "StatefulSet"])
+@pytest.mark.parametrize("priority", [-5, 0, 5])
+def test_a_device_is_emptied_one_replica_at_a_time_whatever_the_priorities(controller, priority):
+    cluster = spread(WEB._replace(controller=controller, grace=25))
+    start(cluster, WAITER._replace(priority=priority, preempts=False))
+    assert len(cluster.ends_at) == 1
+    assert outcome(cluster) == (2, [])
+    assert cluster.engine.plans() == ()
+
+
+def test_nothing_moves_while_no_pod_waits_for_a_lock():
+    cluster = spread()
+    start(cluster, WAITER._replace(cpu=100))
+    assert outcome(cluster) == (0, ["waiter"])
+
+
+@pytest.mark.parametrize(
+    "trait", [{"controller": "Job"}, {"controller": ""}, {"stays": True}, {"spare": 0}, {"crashes": True}]
+)
+def test_pods_that_may_not_move(trait):
+    cluster = spread(replicas=0)
+    for zone in "aab":
+        start(cluster, WEB._replace(app="held", zone=zone, avoids="held", **trait))
+    start(cluster, WAITER)
+    assert outcome(cluster) == (0, ["waiter"])
+
+
+def test_a_service_keeps_two_nodes():
+    cluster = spread(replicas=3)
+    start(cluster, WAITER)
+    start(cluster, Ask("second", (Want("x"),)))
+    assert outcome(cluster) == (1, ["second"])
+
+
+def test_a_required_spread_is_kept():
+    cluster = spread(replicas=0)
+    start(cluster, WEB._replace(spreads=True), 3)
+    start(cluster, WAITER._replace(zone="b"))
+    assert outcome(cluster) == (0, ["waiter"])
+
+
+@pytest.mark.parametrize("rival", [Ask("rival", (Want("a", 2),)), Ask("rival", (Want("a"),), cpu=6)])
+def test_the_room_of_a_replacement_is_kept(rival):
+    cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
+    start(cluster, WAITER)
+    start(cluster, rival, 2)
+    moves, waiting = outcome(cluster)
+    assert (moves, {*waiting}, reopened(cluster)) == (2, {"rival"}, [])
+
+
+def test_a_replacement_whose_cpu_is_taken_returns_to_its_device():
+    cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
+    start(cluster, WAITER._replace(cpu=0))
+    (plan,), cluster.upset = cluster.engine.plans(), float("inf")
+    for node in cluster.named("Node").keys() - {plan.node}:
+        cluster.put(cluster.create(Ask("batch", cpu=6, controller="")), node)
+    cluster.wait(5 * TICK)
+    assert len(done(cluster, "move")) == 1
+    assert "a replacement has no room on other devices" in reopened(cluster)[0]
+    assert cluster.nodes_of(WEB._replace(controller="StatefulSet", grace=25)).count(plan.node) == 2
+
+
+def test_a_replacement_that_does_not_become_ready_stops_the_plan():
+    cluster = spread()
+    cluster.upset, put = float("inf"), cluster.put
+
+    def unready(pod, node):
+        put(pod, node)
+        cluster.change(("default", pod), "status", conditions=[{"type": "Ready", "status": "False"}])
+
+    cluster.put = unready
+    start(cluster, WAITER)
+    assert outcome(cluster) == (1, ["waiter"])
+    assert "a replacement has not become ready" in reopened(cluster)[0]
+    assert cluster.engine.plans() == ()
+
+
+def test_a_controller_that_makes_no_replacement_loses_one_pod_only():
+    cluster = spread()
+    cluster.upset, cluster.replace_pods = float("inf"), lambda: None
+    start(cluster, WAITER)
+    cluster.wait(3000)
+    assert len(done(cluster, "move")) == 1
+
+
+def test_the_waiter_gets_the_device_of_a_service_that_is_deleted_meanwhile():
+    cluster = spread(WEB._replace(grace=25), replicas=3)
+    start(cluster, WAITER._replace(zone="b"))
+    cluster.retire(WEB._replace(grace=25))
+    cluster.wait(7 * TICK)
+    assert (cluster.waiting(), reopened(cluster)) == ([], [])
+
+
+@pytest.mark.parametrize("ticks", range(4))
+def test_a_new_leader_goes_on_and_repeats_nothing(ticks):
+    cluster = spread(WEB._replace(controller="StatefulSet"))
+    start(cluster, WAITER)
+    cluster.wait(ticks * TICK)
+    cluster.fail_over()
+    assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
+
+
+def test_a_plan_outlasts_the_absence_of_the_pools_that_take_the_replacements():
+    cluster = spread()
+    start(cluster, WAITER)
+    for node in cluster.named("Node").keys() - {cluster.engine.plans()[0].node}:
+        cluster.hide(node, 2 * TICK)
+    assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
+
+
+def test_moves_are_bounded_for_each_hour():
+    cluster = spread(repack_moves=2, spread_devices=0, replicas=0)
+    cluster.add_node("b")
+    start(cluster, WEB, 8)
+    start(cluster, WAITER)
+    start(cluster, Ask("second", (Want("x"),)))
+    assert outcome(cluster) == (2, ["second"])
+    cluster.wait(3600)
+    assert outcome(cluster) == (4, [])
+
+
+def test_no_pod_moves_back():
+    cluster = spread(replicas=3)
+    start(cluster, waiter := WAITER._replace(zone="b"))
+    assert outcome(cluster) == (1, [])
+    cluster.retire(waiter)
+    cluster.wait(2 * TICK)
+    start(cluster, WEB._replace(app="anchor", zone="b", stays=True))
+    start(cluster, WEB._replace(app="filler", zone="a", stays=True, wants=(Want("a", 3),)))
+    start(cluster, WAITER._replace(app="second", zone="a"))
+    assert outcome(cluster) == (1, ["second"])
+
+
+def test_repacking_comes_before_evictions_and_before_a_new_node():
+    cluster = spread(mode="evict", most=6)
+    start(cluster, WAITER._replace(priority=100), 2)
+    assert outcome(cluster) == (2, [])
+    assert (done(cluster, "evict"), done(cluster, "add")) == (done(cluster, "move"), [])
+
+
+def test_a_node_is_added_for_a_pod_that_repacking_cannot_serve():
+    cluster = spread(WEB._replace(stays=True), most=6)
+    start(cluster, WAITER)
+    assert (outcome(cluster), len(done(cluster, "add"))) == ((0, []), 1)
+
+
+def test_an_operator_without_repacking_ends_a_stored_plan_that_repacks():
+    cluster = spread(WEB._replace(grace=25))
+    (waiter,) = start(cluster, WAITER)
+    plain = Cluster(ONE_DEVICE, "evict")
+    plain.show(*cluster.objects.values())
+    assert [plan.repacks for plan in plain.engine.plans()] == [True]
+    review = plain.engine.review_plans(cluster.now)
+    assert (review.endings, plain.engine.plans()) == (("unfit",), ())
+    assert {order.pod[1] for order in review.orders} == {waiter}
+    assert storing(review.orders[0].plan, "")["status"]["conditions"][0]["reason"] == "EvictedBefore"
+
+
+def test_the_waiter_and_the_victim_are_told():
+    cluster = spread(WEB._replace(grace=25))
+    (waiter,) = start(cluster, WAITER)
+    told = cluster.engine.decide(("default", waiter), cluster.now, str)
+    assert (told.outlook.cause, dict(told.outlook.names)["victims"]) == (Cause.AWAITS_MOVES, "2")
+    assert [text.partition("; ")[2] for _, _, text in cluster.events] == [
+        "its replacement has room elsewhere"
+    ]
