@@ -21,7 +21,10 @@ from sharing_affinity.manifests import naming
 def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
     """Repack until no plan can take a step. ``settle`` decides on pending pods. Returns whether any moved."""
     engine, before, changed = simulation.engine, len(simulation.moves), False
-    while engine.options.repack:
+    if not engine.options.repack:
+        return False
+    _end_victims(simulation)
+    while True:
         settle(simulation)
         if _start_pods(simulation):
             changed = True
@@ -31,6 +34,21 @@ def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
             changed = False
             engine.renew()  # the operator tries its refused pods again after a while
     return len(simulation.moves) > before
+
+
+def _end_victims(simulation: Simulation) -> None:
+    """Finish the moves that are under way in the input."""
+    pods = simulation.every_pod
+    for plan in (plan for plan in simulation.engine.plans() if plan.repacks):
+        had = dict(stored.replicas) if (stored := pods[plan.pod].plan) else {}
+        for victim in (pods[key] for key in plan.victims if pods[key].meta.deleting):
+            alive = sum(
+                p.owner_uid == victim.owner_uid and not (p.meta.deleting or p.finished) for p in pods.values()
+            )
+            if alive < had.get(victim.owner_uid, 0):
+                _move(simulation, victim, plan.pod)
+            else:
+                controller_manager.delete(simulation, victim)
 
 
 def _start_pods(simulation: Simulation) -> bool:
@@ -78,9 +96,9 @@ def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
         if (key := (pod.key[0], raw["metadata"]["name"])) not in simulation.claims:
             simulation.claims[key] = _renewed(raw, uid)
             simulation.engine.observe(Applied(simulation.claims[key]), simulation.now)
-    meta = replace(pod.meta, uid=uid)
+    meta = replace(pod.meta, uid=uid, deleting=False)
     new = replace(
-        pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", plan=None
+        pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
     )
     new = replace(new, storage=pod.storage._replace(ephemeral=()))  # it gets new ones
     simulation.add(new)

@@ -3,11 +3,12 @@
 import pytest
 from harness.closed_loop import predictions
 from harness.closed_loop.cluster import TICK, Cluster
-from harness.closed_loop.repackings import WatchedCluster
+from harness.closed_loop.repackings import WatchedCluster, of_simulate
 from harness.closed_loop.workloads import Ask, Machine, Want
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.plans import storing
+from sharing_affinity.engine import Placed
 
 ONE_DEVICE = Machine({"eth0": 0})
 WEB, WAITER = Ask("web", (Want("a"),)), Ask("waiter", (Want("w"),))
@@ -209,3 +210,19 @@ def test_the_waiter_and_the_victim_are_told():
     assert [text.partition("; ")[2] for _, _, text in cluster.events] == [
         "its replacement has room elsewhere"
     ]
+
+
+def test_a_new_leader_keeps_the_room_from_its_first_decision_on():
+    cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
+    start(cluster, WAITER)
+    rivals = cluster.deploy(Ask("rival", (Want("a", 2),)), 2)
+    cluster.fail_over()
+    decided = cluster.engine.run_until_settled(cluster.now, cluster.new_uuid)
+    assert sum(isinstance(one.decision, Placed) for one in decided) == len(rivals) - 1
+
+
+def test_simulate_finishes_a_move_that_is_under_way():
+    cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
+    start(cluster, WAITER)
+    assert cluster.ends_at
+    of_simulate(cluster)

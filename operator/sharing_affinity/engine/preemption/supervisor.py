@@ -37,7 +37,7 @@ leader continues where the last one stopped.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import islice
 from typing import Final
@@ -45,6 +45,7 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.preemption.admission import OUTRANKED, Admission
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
@@ -90,6 +91,16 @@ class Supervisor:
     def busy(self) -> bool:
         """Whether :meth:`review` has to be called soon, also if nothing changes."""
         return bool(self._plans.by_pod) or any(self._unstored())
+
+    def resume(self, now: float, evaluate: Callable[[int], int]) -> None:
+        """Find the places of the stored moves again, before any pod can take them."""
+        for key in self._plans.moves.active:
+            moving, node = self._moving(self._plans.by_pod[key]), self._plans.by_pod[key].content.node
+            if moving is not None and node in self._state.nodes:
+                rehearse = partial(moving.rehearse, node=self._state.nodes[node])
+                final_answer(
+                    partial(self._admission.placer.attempt, key, self._state.soon(now), rehearse), evaluate
+                )
 
     def review(self, now: float) -> tuple[Review, Changes]:
         """End the plans that have failed. Returns the requests that are due."""
