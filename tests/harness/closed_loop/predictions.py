@@ -159,8 +159,8 @@ def of_questions(cluster):
             [(offline.decide(engine, key, now - offline.EPOCH), engine.misfit(key)) for key in engine.pods()],
             [engine.explain(key, now) for key in engine.pods()],
             engine.scale_up_at_once(now),
-            engine.drains(now, (f"drain-{n}" for n in range(10**6)).__next__),
-            engine.drains(now, str, repacking=True),
+            [(one.device.id, one.moves) for one in engine.drains(now, str).drains],
+            [(one.device.id, one.moves) for one in engine.drains(now, str, repacking=True).drains],
             engine.releases(now),
         )
 

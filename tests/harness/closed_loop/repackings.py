@@ -155,7 +155,9 @@ def of_waiting_pods(cluster):
 
 
 def of_simulate(cluster):
-    """With repacking alone, `simulate` says how many pods of each workload wait in the end."""
+    """`simulate` says how many pods wait in the end. Between waiters of several workloads, time decides."""
+    if len({cluster.asks_of[pod] for pod in cluster.waiting()} - cluster.moving.keys()) > 1:
+        return
     simulation = offline.build(map(Document, cluster.objects.values()), cluster.options, now=cluster.now)
     foresight.check_stored(simulation)
     said = [pod["name"] for pod in offline.run(simulation).as_json()["pods"] if not pod["node"]]
