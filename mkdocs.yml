@@ -39,6 +39,7 @@ nav:
       - Use shared devices: shared-devices.md
       - Where pods land: placement.md
       - Important pods get a device: preemption.md
+      - Full devices: density.md
       - My pod is pending: pending.md
       - Try manifests: files.md
   - Operate:

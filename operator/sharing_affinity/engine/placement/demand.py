@@ -7,8 +7,7 @@ the clean devices, until an event wakes it.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Hashable
+from collections import Counter, defaultdict
 from contextlib import suppress
 from functools import cached_property
 from itertools import islice
@@ -19,7 +18,7 @@ from sharing_affinity.api import Node, Pod, RequestSpec
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.packing import newly_locked
 from sharing_affinity.engine.state.device_index import Matches
-from sharing_affinity.engine.state.wishes import Reach
+from sharing_affinity.engine.state.wishes import Reach, Setting
 from sharing_affinity.nodes import static_reason
 
 REACHES: Final = 64
@@ -33,14 +32,14 @@ class Demand:
         self._attempt, self._state = attempt, attempt.state
 
     @cached_property
-    def _pending(self) -> dict[Reach, Counter[Hashable]]:
-        state, namespace = self._state, self._attempt.pod.meta.namespace
-        own = {(namespace, claim.configs) for claim in self._attempt.pod_claims.ours}
-        found: dict[Reach, Counter[Hashable]] = {}
-        for wish, pods in Counter(map(state.wishes.__getitem__, state.pending.undecided())).items():
+    def _pending(self) -> dict[Reach, dict[Setting, int]]:
+        wishes, undecided = self._state.wishes, self._state.pending.undecided()
+        own = {setting for _, setting in wishes[self._attempt.pod.key].requests}
+        found: dict[Reach, dict[Setting, int]] = defaultdict(dict)
+        for wish, pods in Counter(map(wishes.__getitem__, undecided)).items():
             for reach, setting in wish.requests:
                 if setting not in own:
-                    found.setdefault(reach, Counter())[setting] += pods
+                    found[reach][setting] = found[reach].get(setting, 0) + pods
         return found
 
     def rival(self, node: Node, solution: Solution) -> Pod | None:

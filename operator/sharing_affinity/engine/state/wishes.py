@@ -18,11 +18,15 @@ class Reach:
     pod: Pod
 
 
+class Setting:
+    """Equal configs in one namespace, which give equal affinity keys."""
+
+
 @dataclass(frozen=True, eq=False)
 class Wish:
-    """The requests of a pod. Requests with an equal setting have equal affinity keys."""
+    """The requests of a pod."""
 
-    requests: tuple[tuple[Reach, Hashable], ...]
+    requests: tuple[tuple[Reach, Setting], ...]
 
 
 class Wishes(dict[PodKey, Wish]):
@@ -33,12 +37,13 @@ class Wishes(dict[PodKey, Wish]):
         super().__init__()
         self._find = find
         self._reaches: WeakValueDictionary[Hashable, Reach] = WeakValueDictionary()
+        self._settings: WeakValueDictionary[Hashable, Setting] = WeakValueDictionary()
         self._wishes: WeakValueDictionary[Hashable, Wish] = WeakValueDictionary()
 
     def __missing__(self, key: PodKey) -> Wish:
         pod, claims = self._find(key)
         requests = tuple(
-            (self._reach(spec, pod), (key[0], claim.configs))
+            (self._reach(spec, pod), self._settings.setdefault((key[0], claim.configs), Setting()))
             for claim in claims
             for request in claim.requests
             for _, spec in request.alternatives()
