@@ -9,7 +9,13 @@ from harness.workloads.stage import workload
 @workload
 def deployment_in_three_zones(stage):
     nodes = stage.nodes(6)
-    assert stage.deploy("web", 6) == nodes
+    landed = stage.deploy("web", 6)
+    zones = {
+        node: stage.cluster.request("GET", f"/api/v1/nodes/{node}")["metadata"]["labels"][ZONE]
+        for node in nodes
+    }
+    assert list(Counter(map(zones.get, landed)).values()) == [2, 2, 2]
+    assert len(set(landed)) == (3 if stage.shared else 6)
 
 
 @workload

@@ -27,7 +27,7 @@ from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted
 from sharing_affinity.engine.preemption.outcome import can_follow, note
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
-from sharing_affinity.engine.preemption.repacker import Repacker
+from sharing_affinity.engine.preemption.repacker import Repacker, Survey
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.moves import Move
@@ -42,6 +42,8 @@ REPACKINGS: Final = 8
 """The most plans that repack at one time. Each decision has to leave room for their moves."""
 RETRY: Final = 30.0
 """Seconds until repacking is tried again for a pod. The end of any other pod may have made it possible."""
+SURVEYS: Final = 2.0
+"""Seconds for which waiting pods share a survey of the devices that can be emptied."""
 
 
 class _Proposal(NamedTuple):
@@ -63,6 +65,8 @@ class Admission:
         self._endings = 0
         """The pods that got no plan, and `Plans.endings` when they were last offered."""
         self._offset = 0
+        self._survey: tuple[float, int, Survey] = (float("-inf"), 0, {})
+        """With its time, and `Moves.revision`."""
         self.closings = 0
         """The number of devices that were closed since the last review."""
 
@@ -167,6 +171,13 @@ class Admission:
         plan = note(Plan(pod, content, now), attempt, option.outcome)
         return _Proposal(plan, tuple(dict.fromkeys(rivals)), option.moves)
 
+    def _repacking(self, attempt: Attempt, *, exact: bool) -> Option | None:
+        repacker, now, (at, revision, survey) = self.repacker(attempt.now), attempt.now, self._survey
+        unchanged = now == at and revision == self._plans.moves.revision
+        if exact or not (unchanged or at < now < at + SURVEYS):
+            self._survey = now, self._plans.moves.revision, (survey := repacker.survey())
+        return self.planner(attempt, NODES).to_repack(repacker, survey)
+
     def _note_help(self, pod: Pod, helps: bool) -> None:
         """The plan for new nodes depends on it."""
         self._state.pending.revision += self._plans.moves.helps.get(pod.key) != helps
@@ -185,7 +196,7 @@ class Admission:
         if any(plan.content.victims for plan in ahead) or not self._has_share(attempt):
             return None
         self._offset += NODES
-        option = self.planner(attempt, NODES).to_repack(self.repacker(now)) if repacks else None
+        option = self._repacking(attempt, exact=evicts) if repacks else None
         if option is None and evicts:
             option = planner.to_evict(Allowance.beside_plans(state, own))
         if option is not None and option.victims:

@@ -70,7 +70,8 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         return Cause.SHARE_CLOSED()
     repacking = None
     if may_close(attempt) and admission.may_disrupt(pod, attempt.now):
-        repacking = admission.planner(attempt, NODES).to_repack(admission.repacker(attempt.now))
+        repacker = admission.repacker(attempt.now)
+        repacking = admission.planner(attempt, NODES).to_repack(repacker, repacker.survey())
     if repacking is not None:
         moves = len(repacking.moves)
         return None if state.options.repack else Cause.COULD_REPACK(device=_first(repacking), victims=moves)

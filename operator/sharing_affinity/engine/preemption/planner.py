@@ -25,9 +25,8 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.preemption.holders import Allowance, Holder, holders_of
 from sharing_affinity.engine.preemption.outcome import Outcome, carried_out, devices_of, without
-from sharing_affinity.engine.preemption.repacker import Repacker
-from sharing_affinity.engine.relocation import loose_locks
-from sharing_affinity.engine.state.moves import Move, Mover
+from sharing_affinity.engine.preemption.repacker import Repacker, Survey
+from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
@@ -187,30 +186,25 @@ class Planner:
 
     # --- repacking ---
 
-    def to_repack(self, repacker: Repacker) -> Option | None:
-        """The fewest moves. Raises `Abort` and `NotReady`."""
+    def to_repack(self, repacker: Repacker, survey: Survey) -> Option | None:
+        """The fewest moves. The survey may be outdated. Raises `Abort` and `NotReady`."""
         self._evicts = False
-        loose = {
-            device.id: (lock, device)
-            for lock in loose_locks(self._state)
-            for device in lock.emptiable
-            if not (self._rests(device.id, True) or self._has_own_keys(device.id))
-        }
-        movers = {d: found for d, one in loose.items() if (found := repacker.movers(*one))}
-        nodes = {loose[device][1].node for device in movers}
-        on_node = partial(self._repack_on, repacker, movers)
-        return self._best(on_node, None if "" in nodes else nodes) if movers else None
+        nodes = {device.node for _, device in survey.values()}
+        on_node = partial(self._repack_on, repacker, survey)
+        return self._best(on_node, None if "" in nodes else nodes) if survey else None
 
     def _repack_on(
-        self,
-        repacker: Repacker,
-        movers: dict[DeviceId, list[Mover]],
-        node: Node,
-        held: dict[DeviceId, list[Holder]],
-        bound: Cost,
+        self, repacker: Repacker, survey: Survey, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost
     ) -> Option | None:
+        movers = {
+            device: found
+            for device in held
+            if device in survey and (sum(len(holder.pods) for holder in held[device]),) < bound
+            if not (self._rests(device, True) or self._has_own_keys(device))
+            if (found := repacker.movers(*survey[device]))
+        }
         best: Option | None = None
-        for devices in self._sets([device for device in held if device in movers]):
+        for devices in self._sets(list(movers)):
             moving = {mover.pod.key: mover for device in devices for mover in movers[device]}
             pods = [mover.pod for mover in moving.values()]
             if not pods or (len(pods),) >= bound or not repacker.may_begin(pods):

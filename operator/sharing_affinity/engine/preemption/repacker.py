@@ -26,7 +26,7 @@ from sharing_affinity.engine.placement.sample import ALL_NODES
 from sharing_affinity.engine.placement.scores import Scorer
 from sharing_affinity.engine.preemption.holders import Allowance, holders_of, live_victims
 from sharing_affinity.engine.preemption.outcome import Outcome, devices_of, without
-from sharing_affinity.engine.relocation import Lock, Relocation, mover_of, replaced_pods
+from sharing_affinity.engine.relocation import Lock, Relocation, loose_locks, mover_of, replaced_pods
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.moves import Move, Mover
@@ -36,6 +36,8 @@ from sharing_affinity.locks import DeviceId
 
 _COMPARED: Final = 8
 """Nodes with room to compare for a replacement."""
+
+Survey = dict[DeviceId, tuple[Lock, DeviceUse]]
 
 
 def is_movable(pod: Pod) -> bool:
@@ -48,6 +50,11 @@ class Repacker:
         self._replicas = state.plans.moves.replicas
 
     # --- who may move ---
+
+    def survey(self) -> Survey:
+        """Find the devices whose holders may move. This looks at all locks of the cluster."""
+        devices = ((lock, device) for lock in loose_locks(self._state) for device in lock.emptiable)
+        return {device.id: (lock, device) for lock, device in devices if self.movers(lock, device)}
 
     def movers(self, lock: Lock, device: DeviceUse) -> list[Mover]:
         """The pods to move for a device. None of them, unless all may."""

@@ -56,6 +56,8 @@ class Moves:
         self.active: dict[PodKey, Repacking] = {}
         self.helps: dict[PodKey, bool] = {}
         """For the refused pods that were planned for: whether repacking will serve them."""
+        self.revision = 0
+        """Grows with each change of a pod."""
         self.moved = self.freed = 0
         """The pods that were evicted, and the devices that waiters have got, since the last review."""
 
@@ -67,6 +69,7 @@ class Moves:
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
         """A pod has changed."""
+        self.revision += 1
         if self.helps and before is not None and (pod is None or pod.node_name):
             self.helps.pop(before.key, None)
         if self.replicas.follow(before, pod) and pod is not None:
