@@ -138,11 +138,11 @@ class Admission:
         for pod in waiting:
             self.offer(pod)
 
-    def planner(self, attempt: Attempt, nodes: int) -> Planner:
+    def planner(self, attempt: Attempt, nodes: int, *, rotating: bool = True) -> Planner:
         def rests(device: DeviceId, evicting: bool) -> bool:
             return attempt.now < self._rests.until((device, evicting))
 
-        return Planner(attempt, rests, self._offset, nodes)
+        return Planner(attempt, rests, self._offset if rotating else 0, nodes)
 
     def repacker(self, now: float) -> Repacker:
         return Repacker(self._state, self.placer, now)
@@ -176,7 +176,8 @@ class Admission:
         unchanged = now == at and revision == self._plans.moves.revision
         if exact or not (unchanged or at < now < at + SURVEYS):
             self._survey = now, self._plans.moves.revision, (survey := repacker.survey())
-        return self.planner(attempt, NODES).to_repack(repacker, survey)
+        # Few devices are all tried. Then the same one wins among equals as in a simulation.
+        return self.planner(attempt, NODES, rotating=len(survey) > NODES // 4).to_repack(repacker, survey)
 
     def _note_help(self, pod: Pod, helps: bool) -> None:
         """The plan for new nodes depends on it."""

@@ -197,11 +197,11 @@ class Planner:
         self, repacker: Repacker, survey: Survey, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost
     ) -> Option | None:
         movers = {
-            device: found
+            device: holders
             for device in held
             if device in survey and (sum(len(holder.pods) for holder in held[device]),) < bound
             if not (self._rests(device, True) or self._has_own_keys(device))
-            if (found := repacker.movers(*survey[device]))
+            if (holders := repacker.movers(*survey[device]))
         }
         best: Option | None = None
         for devices in self._sets(list(movers)):
