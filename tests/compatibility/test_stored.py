@@ -157,9 +157,8 @@ def test_plans_of_waiting_pods():
         {"metadata": {"name": "p"}, "status": {"conditions": [c]}} for c in load("39e537f/conditions.json")
     )
     devices, victims = ((DRIVER, "rack/node-a", "eth1"),), ("0b0e5a1c-6f1d-4d5e-9a51-3f2f6f0c7a11",)
-    assert not any(parse_pod(pod).plan.replicas for pod in pods)
-    assert [parse_pod(pod).plan[:5] for pod in pods] == [
-        (1798221600.0, "node-a", devices, victims, False),
-        (1798221600.0, "node-a", devices, (), True),
-        (1798221600.0, "", (), (), True),
+    assert [parse_pod(pod).plan for pod in pods] == [
+        (1798221600.0, "node-a", devices, victims, False, ()),
+        (1798221600.0, "node-a", devices, (), True, ()),
+        (1798221600.0, "", (), (), True, ()),
     ]

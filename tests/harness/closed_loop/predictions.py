@@ -75,7 +75,7 @@ def of_evictions(cluster):
 def _could_preempt(cluster, waiter):
     ask, scene = cluster.asks_of[waiter], with_coming_pods(cluster, waiter)
     lower = {pod for pod in scene.where if scene.asks[pod].priority < ask.priority}
-    if not (lower and ask.preempts and ask.wants):
+    if ask.gang or not (lower and ask.preempts and ask.wants):
         return False
 
     def is_evictable(pod):
