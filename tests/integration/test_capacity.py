@@ -103,9 +103,10 @@ def test_command_files_and_metrics_agree(control_plane, namespace, tmp_path):
         }
         (tmp_path / "dump.yaml").write_text(cluster.kubectl("get", KINDS, "-A", "-o", "yaml"))
         assert answer(site, kubeconfig, "-f", str(tmp_path / "dump.yaml")) == live
+        metrics = as_metrics(live) | {("surplus_devices",): len(live["drains"])}
         with suppress(AssertionError):  # the comparison below shows the difference
-            eventually("equal metrics", lambda: scraped(process, site.driver) == as_metrics(live), 40)
-        assert scraped(process, site.driver) == as_metrics(live)
+            eventually("equal metrics", lambda: scraped(process, site.driver) == metrics, 40)
+        assert scraped(process, site.driver) == metrics
         assert process.metric("pod_wait_seconds_count", site.driver) == 2
 
         viewed = answer(site, site.caller("viewer", role="sharing-affinity-view"))

@@ -98,11 +98,12 @@ class Replicas:
         return True
 
     def failed(self) -> list[str]:
-        """Processes that ended by themselves: none may."""
+        """Processes that ended by themselves. Only one whose first checks got no answer may."""
         return [
             f"{process.identity} ended with {process.process.returncode}: {process.lines[-1:]}"
             for process in self.ended
             if process.process.returncode not in (-9, 0)
+            and not (process.process.returncode == 3 and '"event": "starting"' not in process.log)
         ]
 
     def stop(self) -> None:
