@@ -2,23 +2,10 @@
 
 import pytest
 from harness.operator import eventually, running
-from harness.priorities import cluster_with_priorities, contest
 
 from e2e.api import STRATEGIC_PATCH
 
 pytestmark = pytest.mark.integration
-
-
-@pytest.fixture(scope="module")
-def installed():
-    with cluster_with_priorities() as made:
-        yield made
-
-
-@pytest.fixture
-def stage(installed):
-    with contest(installed[0]) as made:
-        yield made
 
 
 @pytest.fixture

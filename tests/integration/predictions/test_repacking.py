@@ -4,23 +4,10 @@ import json
 
 import pytest
 from harness.operator import eventually, running
-from harness.priorities import cluster_with_priorities, contest
 
 from e2e import product
 
 pytestmark = pytest.mark.integration
-
-
-@pytest.fixture(scope="module")
-def installed():
-    with cluster_with_priorities() as made:
-        yield made
-
-
-@pytest.fixture
-def stage(installed):
-    with contest(installed[0]) as made:
-        yield made
 
 
 @pytest.fixture
