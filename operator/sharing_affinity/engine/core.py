@@ -348,7 +348,10 @@ class Engine:
         return waiting_pods(self._state)
 
     def drains(self, now: float, new_uuid: Callable[[], str], *, repacking: bool = False) -> Drains:
-        """The devices that drains would free, or repacking. For commands: this may take seconds."""
+        """The devices that drains would free, or repacking. For commands: this may take seconds.
+
+        ``new_uuid`` is not used.
+        """
         return DrainSearch(self._state, self._evaluations, now, repacking=repacking).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
-from itertools import count
 
 from sharing_affinity.api.findings import Actor, Cause
 from sharing_affinity.engine import Placed, PodKey
@@ -17,11 +16,11 @@ from sharing_affinity.inspection.simulation import JSON, Simulation
 
 def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     """Describe each driver. The pending pods of the simulation have their decisions already."""
-    engine, now, serial = simulation.engine, simulation.now, count()
+    engine, now = simulation.engine, simulation.now
     waiting = [*engine.waiting_pods(), *_misfits(simulation)]
     plan = engine.scale_up_at_once(now)
     served = Counter(plan.served.values())
-    search = engine.drains(now, lambda: f"drain-{next(serial)}")
+    search = engine.drains(now, str)
     repacking = engine.drains(now, str, repacking=True)
     names = (
         {driver for driver, _ in engine.affinity_pools()}

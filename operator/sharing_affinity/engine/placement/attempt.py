@@ -60,6 +60,10 @@ class Attempt(NodeFit):
         """A new attempt for the pod, in the state as it is now."""
         return Attempt(self.state, self.reader, self.pod_claims, self.now, is_closed, population)
 
+    def retry_at(self) -> float | None:
+        """When time alone may change the verdict on a node that was tried."""
+        return min((time for time in self.retry if time > self.now), default=None)
+
     def fits(self, node: Node) -> bool:
         """Whether the pod can run on a node now, devices aside."""
         reason = self.fixed(node) or (self._setback(node) if self._has_history else None)

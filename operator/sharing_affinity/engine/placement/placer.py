@@ -241,7 +241,7 @@ class Placer:
             return Unplaced(
                 Reason.NO_NODE,
                 diagnosis=refusal.diagnose(attempt, choice, detail),
-                retry_at=min((t for t in attempt.retry if t > now), default=None),
+                retry_at=attempt.retry_at(),
                 excluded=self._excluded(pod_claims),
                 hints=refusal.awaited(attempt),
             )
@@ -263,8 +263,7 @@ class Placer:
                     return waiting or self._placement(
                         attempt.pod_claims, solution, node, attempt.now, new_uuid
                     )
-        retry_at = min((t for t in attempt.retry if t > attempt.now), default=None)
-        return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), refusal.awaited(attempt), retry_at)
+        return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), refusal.awaited(attempt), attempt.retry_at())
 
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
         """A claim of a bound pod lost its allocation: allocate on the node of the pod."""
