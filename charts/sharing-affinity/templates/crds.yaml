@@ -714,7 +714,7 @@ spec:
                       description: |-
                         Clean: no claim uses the device. Locked: claims with the same keys use it.
                         Unreconstructable: the keys of its claims are unknown or differ, so it takes no new claims.
-                        Unknown: claims use it, but the pool is incomplete at the moment.
+                        Unknown: claims use it, but the driver has withdrawn it, or the pool is incomplete.
                       enum:
                       - Clean
                       - Locked

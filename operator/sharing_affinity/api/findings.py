@@ -422,6 +422,11 @@ class Cause(Enum):
     )
     TOO_LARGE = ("device has less {capacity} than the claim asks for", "ask for less", Actor.OWNER)
     IN_USE = ("device is in use", "wait until it is released, or add devices", Actor.NOBODY)
+    WITHDRAWN_DEVICE = (
+        "device is in use, and driver {driver} has withdrawn it",
+        "wait until it is released, or add devices",
+        Actor.NOBODY,
+    )
     TOGETHER = (
         "free devices do not meet all requests and constraints of the pod together",
         "wait until more devices are free, or ask for less",

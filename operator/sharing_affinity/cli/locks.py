@@ -121,6 +121,7 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
     """Print the table."""
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.engine import DeviceState
+    from sharing_affinity.engine.types import WITHDRAWN
     from sharing_affinity.inspection import odd_holders
 
     every = list(table)
@@ -145,11 +146,13 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
         formats.table("", (("DRIVER",) if wide else ()) + columns, rows)
     else:
         print("no affinity pools found")
+    if withdrawn := sum(device.reason == WITHDRAWN for locks in wanted for device in locks.devices):
+        print(f"{withdrawn} device(s) are in use, and withdrawn by their driver; their claims keep them")
     for locks in wanted:
         name = f"{locks.driver}/{locks.pool}"
         for device in locks.devices:
             unlocked = device.state is DeviceState.UNRECONSTRUCTABLE
-            if device.reason and (locks.status or unlocked):
+            if device.reason not in ("", WITHDRAWN) and (locks.status or unlocked):
                 holders = f" ({odd_holders.describe(device)})" if unlocked else ""
                 print(formats.wrap(f"device {name}/{device.device}: {device.reason}{holders}", "  ", ""))
             if device.closed_for:
@@ -165,6 +168,7 @@ def _wanted(locks: Any, pool: str | None) -> bool:
 
 def as_json(locks: Any) -> dict[str, Any]:
     """A pool of the lock table as JSON."""
+    from sharing_affinity.engine.types import WITHDRAWN
     from sharing_affinity.inspection.preemption import pod_fields
 
     return {
@@ -182,6 +186,7 @@ def as_json(locks: Any) -> dict[str, Any]:
                 "state": device.state.value,
                 "lock": dict(device.keys) if device.state.value == "Locked" else None,
                 "reason": device.reason,
+                **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                 **({"closedFor": pod_fields(device.closed_for)} if device.closed_for else {}),
                 "capacity": {
                     name: {"consumed": used, "total": total} for name, used, total in device.capacity

@@ -29,6 +29,7 @@ from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, Po
 
 Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
 _PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
+_ABOUT_DEVICES: Final = (Cause.NO_GROUP_DEVICE, Cause.WITHDRAWN)
 
 
 class _Kin(NamedTuple):
@@ -103,7 +104,7 @@ class SchedulingCycle:
             passing = decision.reason in _PASSING
             # A finding about one pod or its claims does not apply to equal pods.
             shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
-            shared |= decision.finding is not None and decision.finding.cause is Cause.NO_GROUP_DEVICE
+            shared |= decision.finding is not None and decision.finding.cause in _ABOUT_DEVICES
             if decision.finding == Cause.EARLIER_BINDS():
                 passing, shared = False, True
             hints, retry_at = decision.hints | lasting, decision.retry_at

@@ -447,7 +447,7 @@ class DeviceState(StrEnum):
     LOCKED = "Locked"
     UNRECONSTRUCTABLE = "Unreconstructable"
     UNKNOWN = "Unknown"
-    """The device is held, and its pool is missing or incomplete."""
+    """The device is held, and it is withdrawn, or its pool is missing or incomplete."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -466,6 +466,8 @@ class Holder:
 
 EXTRACTING: Final = "its keys are still being extracted"
 """The reason of a lock that will be known in a moment."""
+WITHDRAWN: Final = "it is in use, and its driver has withdrawn it; its claims keep it"
+"""The reason of a held device that its complete pool does not list, or whose pool has no slices."""
 
 
 @dataclass(frozen=True, slots=True)

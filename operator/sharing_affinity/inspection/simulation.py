@@ -9,6 +9,7 @@ from typing import Any
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey
+from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import preemption
 from sharing_affinity.manifests.inventory import EPOCH
 from sharing_affinity.manifests.workloads import Plan
@@ -132,6 +133,7 @@ def device_rows(engine: Engine) -> list[JSON]:
                     "device": device.device,
                     "state": state.value,
                     "lock": lock,
+                    **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                 }
             )
     return sorted(rows, key=lambda r: (r["driver"], r["pool"], r["device"]))

@@ -14,6 +14,7 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.checks.verdicts import OK, WRONG, Finding
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, DeviceState, DriverStatus, Engine, Options, PoolLocks
+from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import odd_holders
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -37,15 +38,17 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
         yield Finding("drivers", OK, "no driver has sharing affinity yet")
     for driver in [only] if only else adopted:
         findings = [*_declared(declared[driver], stored[driver])] if driver in declared else []
+        table = engine.lock_table(pool_id for pool_id in engine.affinity_pools() if pool_id[0] == driver)
         if not engine.driver_pools(driver):
             hint = suggestion(driver, sorted({pool.driver for pool in engine.published()[1]}))
             remedy = "check that the driver's pods run, and read their logs"
-            findings.append(Finding("slices", WRONG, f"driver {driver} publishes no slices{hint}", remedy))
+            found = f"driver {driver} publishes no slices{_withdrawn(table) or hint}"
+            findings.append(Finding("slices", WRONG, found, remedy))
         elif driver not in adopted:
             found = f"driver {driver} has no sharing affinity: kube-scheduler allocates its devices"
             findings.append(Finding("slices", WRONG, found, f"create a {names.DRIVER_KIND} for it"))
-        elif pools := engine.lock_table(pool.id for pool in engine.driver_pools(driver)):
-            findings += _pools(driver, pools, objects)
+        else:
+            findings += _pools(driver, table, objects)
         for finding in findings:
             yield finding
 
@@ -73,7 +76,13 @@ def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
         yield Finding("object", OK, f"{what}: its extractors compile, and its devices are fenced")
 
 
-def _pools(driver: str, pools: Sequence[PoolLocks], objects: Sequence[Json]) -> Iterator[Finding]:
+def _withdrawn(table: Sequence[PoolLocks]) -> str:
+    held = sum(device.reason == WITHDRAWN for pool in table for device in pool.devices)
+    return f"; {held} device(s) are in use, and withdrawn" if held else ""
+
+
+def _pools(driver: str, table: Sequence[PoolLocks], objects: Sequence[Json]) -> Iterator[Finding]:
+    pools = [pool for pool in table if pool.reason != reasons.GONE]  # as is normal while a node restarts
     reported = {
         raw["spec"]["pool"]["name"]: (condition["reason"], condition["message"])
         for raw in objects
@@ -95,7 +104,9 @@ def _pools(driver: str, pools: Sequence[PoolLocks], objects: Sequence[Json]) -> 
     for (reason, message), affected in problems.items():
         yield Finding("slices", WRONG, f"driver {driver}, pool {some(affected)}: {message}", _look_up(reason))
     if good := len(pools) - sum(map(len, problems.values())):
-        yield Finding("slices", OK, f"driver {driver}: {good} of {len(pools)} pools are usable")
+        yield Finding(
+            "slices", OK, f"driver {driver}: {good} of {len(pools)} pools are usable{_withdrawn(table)}"
+        )
 
 
 def _look_up(reason: str) -> str:

@@ -26,6 +26,8 @@ def show(content: JSON, *, wide: bool) -> None:
         print(f"Driver {driver['driver']}\n" if driver["driver"] else "No known driver\n")
         if driver["driver"]:
             formats.table("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
+        if withdrawn := driver["unusable"].get("Withdrawn"):
+            print(f"{withdrawn} device(s) are in use, and withdrawn. `locks` lists their holders.\n")
         _show_locks(driver["locks"], wide)
         _show_waiting(driver)
         _show_drains(driver["drains"], wide)

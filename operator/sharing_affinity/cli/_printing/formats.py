@@ -15,7 +15,7 @@ from typing import Any, Final
 
 RED, GREEN, YELLOW = 31, 32, 33
 _COLOURS: Final = {
-    "Clean": GREEN, "Locked": YELLOW, "Unreconstructable": RED, "Unknown": RED,
+    "Clean": GREEN, "Locked": YELLOW, "Withdrawn": YELLOW, "Unreconstructable": RED, "Unknown": RED,
     "ok": GREEN, "unknown": YELLOW, "wrong": RED,
 }  # fmt: skip
 _NARROW: Final = 24

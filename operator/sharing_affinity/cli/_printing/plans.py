@@ -14,7 +14,8 @@ def pod_name(pod: Mapping[str, Any]) -> str:
 
 def state(device: Mapping[str, Any]) -> str:
     """The state of a device in a table, as kubectl shows that of a cordoned node."""
-    return f"{device['state']},Closed" if "closedFor" in device else str(device["state"])
+    shown = "Withdrawn" if device.get("withdrawn") else str(device["state"])
+    return f"{shown},Closed" if "closedFor" in device else shown
 
 
 def show(pods: Iterable[Mapping[str, Any]]) -> None:

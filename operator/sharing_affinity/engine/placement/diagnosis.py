@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
 from sharing_affinity.allocator.capacity import CapacityError
@@ -21,24 +21,50 @@ from sharing_affinity.pools import REMEDIES, PoolState
 def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict:
     """The verdict on a node whose device search found nothing."""
     if (never := impossible_constraint(problem)) is not None:
-        wanted = (leaf for claim in problem.requests for leaves in claim for leaf in leaves)
-        return NodeVerdict(node.name, _unusable_pool(state, node, wanted) or never)
+        wanted = [leaf for claim in problem.requests for leaves in claim for leaf in leaves]
+        away = _withdrawn(state, node, wanted)
+        reason = _unusable_pool(state, node, wanted) or (away[0].reason if away else never)
+        return NodeVerdict(node.name, reason, tuple(away))
     verdicts: dict[tuple[str, str, str], Finding] = {}
     unmatched: Finding | None = None
+    awaited: Finding | None = None
+    withdrawn: dict[DeviceVerdict, None] = {}
     for leaves in (leaves for claim in problem.requests for leaves in claim):
-        if unmatched is None and all(len(leaf.candidates) < max(leaf.count, 1) for leaf in leaves):
-            unmatched = _unusable_pool(state, node, leaves) or _unmatched(leaves[0])
+        withdrawn |= dict.fromkeys(away := _withdrawn(state, node, leaves))
+        if unmatched is None and not _are_enough(leaves, 0):
+            if _are_enough(leaves, len(away)):
+                awaited = away[0].reason
+            else:
+                unmatched = _unusable_pool(state, node, leaves) or _unmatched(leaves[0])
         for leaf in leaves:
             for candidate in leaf.candidates:
                 known = verdicts.get(candidate.id)
                 if known is None or (known.cause is Cause.TOGETHER and problem.claims[leaf.claim].only_joins):
                     verdicts[candidate.id] = _reason(state, leaf, candidate, problem)
-    devices = tuple(DeviceVerdict(*device, reason) for device, reason in verdicts.items())
+    devices = (*(DeviceVerdict(*device, reason) for device, reason in verdicts.items()), *withdrawn)
     if unmatched is not None:
         return NodeVerdict(node.name, unmatched, devices)
     reasons = Counter(verdicts.values())
     decisive = (reason for reason, _ in reasons.most_common() if reason.cause is not Cause.TOGETHER)
-    return NodeVerdict(node.name, next(decisive, Cause.TOGETHER()), devices)
+    return NodeVerdict(node.name, next(decisive, awaited or Cause.TOGETHER()), devices)
+
+
+def _are_enough(leaves: Sequence[Leaf], more: int) -> bool:
+    """Whether an alternative has as many matching devices as it asks for, with ``more`` of them."""
+    return any(len(leaf.candidates) + more >= max(leaf.count, 1) for leaf in leaves)
+
+
+def _withdrawn(state: ClusterState, node: Node, leaves: Sequence[Leaf]) -> list[DeviceVerdict]:
+    """The withdrawn devices of a node that may match one of these alternatives."""
+    by_pool = state.withdrawals.by_pool()
+    pools = (node_pool.pool for node_pool in state.pool_cache.node_pools(node)) if by_pool else ()
+    return [
+        DeviceVerdict(*pool.id, name, Cause.WITHDRAWN_DEVICE(driver=pool.driver))
+        for pool in pools
+        if pool.id in by_pool
+        and any(state.device_index.may_match(leaf.device_class, pool.driver) for leaf in leaves)
+        for name in by_pool[pool.id]
+    ]
 
 
 def _unmatched(leaf: Leaf) -> Finding:

@@ -211,15 +211,21 @@ class ClaimReader:
     def _absent(self, request: str, classes: Sequence[DeviceClass]) -> Finding | None:
         """Find a driver of the operator's that may serve a request, but does not publish its devices."""
         state = self._state
-        for driver in sorted({pool.driver for pool in state.pools.values() if pool.affinity}):
+        withdrawn = state.withdrawals.by_pool()
+        drivers = {pool.driver for pool in state.pools.values() if pool.affinity}
+        for driver in sorted(
+            drivers | {driver for driver, _ in withdrawn if driver in state.pool_cache.drivers}
+        ):
             if any(state.device_index.may_match(known, driver) for known in classes):
                 pools = [pool for pool in state.pool_cache.published_by(driver) if pool.affinity]
-                listed = {(*pool.id, device.name) for pool in pools for device in pool.listed}
+                if held := sum(len(withdrawn.get(pool.id, ())) for pool in pools):
+                    return Cause.WITHDRAWN(request=request, driver=driver, devices=held)
                 for pool in (pool for pool in pools if not pool.listed and not pool.usable):
                     return Cause.NO_DEVICES(driver=driver, pool=pool.name, problem=pool.message)
-                if held := {device for device in state.ledger.devices() if device[0] == driver} - listed:
-                    return Cause.WITHDRAWN(request=request, driver=driver, devices=len(held))
-                if not listed:
+                if gone := min((name for owner, name in withdrawn if owner == driver), default=""):
+                    problem = "its slices are gone, although devices are in use"
+                    return Cause.NO_DEVICES(driver=driver, pool=gone, problem=problem)
+                if not any(pool.listed for pool in pools):
                     return Cause.NO_DEVICES(driver=driver, pool=pools[0].name, problem="its slices are empty")
         return None
 

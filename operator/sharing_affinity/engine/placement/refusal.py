@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 from sharing_affinity.api.findings import Cause, Finding
@@ -9,6 +10,8 @@ from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Choice
+from sharing_affinity.engine.placement.pod_claims import Alternative
+from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Diagnosis
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.nodes import namespaces_around
@@ -24,16 +27,19 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
     # The nominated node has been tried in any case.
     if only is not None and (excluded := sum(n not in only and n not in verdicts for n in nodes)):
         rest[choice.why] = excluded
+    withdrawing = _withdrawing(attempt.state, attempt.pod_claims.alternatives[0])
     left = [
         nodes[name]
-        for name in sorted({n for names in choice.matching for n in names})
+        for name in sorted(withdrawing.union(*choice.matching))
         if name in nodes and name not in verdicts and (only is None or name in only)
     ]
     if choice.sieve is not None and len(left) > detail:
         # The nodes where waiting can help decide the advice, so they are examined first.
         emptied = choice.sieve.if_emptied()
-        left.sort(key=lambda node: not emptied[node.name])
-        if never := sum(not emptied[node.name] for node in left[detail:]):
+        hopeless = {node.name for node in left if not emptied[node.name]}
+        hopeless -= _withdrawing(attempt.state, attempt.pod_claims.holding())
+        left.sort(key=lambda node: node.name in hopeless)
+        if never := sum(node.name in hopeless for node in left[detail:]):
             rest[Cause.NEVER_ENOUGH()] = never
             del left[-never:]
     for node in left[:detail]:
@@ -45,6 +51,18 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
     if none > 0:
         rest[Cause.NO_DEVICE()] = none
     return Diagnosis(tuple(verdicts[name] for name in sorted(verdicts)), len(nodes), tuple(rest.items()))
+
+
+def _withdrawing(state: ClusterState, ways: Iterable[Alternative]) -> set[str]:
+    """The nodes with withdrawn devices that may match one of these alternatives."""
+    pools = state.withdrawals.by_pool()
+    classes = [way.device_class for way in ways if way.device_class]
+    drivers = {
+        driver
+        for driver in {driver for driver, _ in pools}
+        if any(state.device_index.may_match(known, driver) for known in classes)
+    }
+    return {state.pools[i].node_name for i in pools if i[0] in drivers and i in state.pools}
 
 
 def awaited(attempt: Attempt) -> Hints:

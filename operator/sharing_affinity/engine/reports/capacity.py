@@ -15,6 +15,7 @@ from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.engine.reports.lock_table import accepts
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.withdrawals import unpublished
 from sharing_affinity.engine.types import PoolId
 from sharing_affinity.locks import DeviceId, LockState, Occupancy
 from sharing_affinity.pools import PoolDevice
@@ -30,6 +31,7 @@ class Obstacle(StrEnum):
     """Why a device is unusable. The first one that applies counts."""
 
     WITHHELD_POOL = "WithheldPool"
+    WITHDRAWN = "Withdrawn"
     UNKNOWN_LOCK = "UnknownLock"
     CORDONED = "Cordoned"
     TAINTED = "Tainted"
@@ -121,9 +123,9 @@ def device_uses(state: ClusterState, pools: Iterable[PoolId]) -> Iterator[Device
             occupancy, node = state.ledger.occupancy(device), entry.device.node_name or entry.slice.node_name
             obstacle = _obstacle(state, entry, occupancy, node) if usable else Obstacle.WITHHELD_POOL
             yield DeviceUse(device, node, obstacle, occupancy, _capacity(pool_id[0], entry, occupancy))
-        held = {device for uid in state.ledger.claims_in(pool_id) for device in state.ledger.devices_of(uid)}
-        for device in sorted(d for d in held if d[:2] == pool_id and d[2] not in listed):
-            yield DeviceUse(device, "", Obstacle.UNKNOWN_LOCK, state.ledger.occupancy(device))
+        obstacle = Obstacle.WITHDRAWN if pool is None or pool.complete else Obstacle.UNKNOWN_LOCK
+        for device in ((*pool_id, name) for name in unpublished(state.ledger, pool_id, pool)):
+            yield DeviceUse(device, "", obstacle, state.ledger.occupancy(device))
 
 
 def _obstacle(state: ClusterState, entry: PoolDevice, occupancy: Occupancy, node: str) -> Obstacle | None:

@@ -11,7 +11,9 @@ from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.withdrawals import unpublished
 from sharing_affinity.engine.types import (
+    WITHDRAWN,
     DeviceLock,
     DeviceState,
     DriverStatus,
@@ -44,19 +46,13 @@ def lock_table(state: ClusterState, pools: Iterable[PoolId] | None) -> tuple[Poo
 def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
     pool = state.pools.get(pool_id)
     listed = {d.name: d.device.capacity for d in pool.listed} if pool is not None else {}
-    held = {
-        device[2]
-        for uid in state.ledger.claims_in(pool_id)
-        for device in state.ledger.devices_of(uid)
-        if device[:2] == pool_id
-    }
-    here = [*listed, *sorted(held - set(listed))]
-    known = pool is not None and pool.complete
+    here = [*listed, *unpublished(state.ledger, pool_id, pool)]
+    incomplete = "its pool is not complete; what it holds stays held" if pool and not pool.complete else ""
     rows = tuple(
         _device(
             state,
             (*pool_id, name),
-            known and name in listed,
+            incomplete or ("" if name in listed else WITHDRAWN),
             {c: v.value for c, v in listed.get(name, {}).items()},
         )
         for name in here
@@ -80,12 +76,13 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
 
 
 def _device(
-    cluster: ClusterState, device: tuple[str, str, str], known: bool, totals: dict[str, Quantity]
+    cluster: ClusterState, device: tuple[str, str, str], unknown: str, totals: dict[str, Quantity]
 ) -> DeviceLock:
+    """``unknown`` says why holders do not tell the state of the device."""
     occupancy = cluster.ledger.occupancy(device)
     state, reason = DeviceState(occupancy.state.value), occupancy.doubt
-    if not known and occupancy.holds:
-        state, reason = DeviceState.UNKNOWN, "its pool is not complete; what it holds stays held"
+    if unknown and occupancy.holds:
+        state, reason = DeviceState.UNKNOWN, unknown
     elif occupancy.spans_namespaces:
         reason = "claims of several namespaces hold it; it takes no new claim until one namespace is left"
     rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None

@@ -59,8 +59,8 @@ _CLOSEST_FIRST: Final = (
     Cause.TAINTED_LATELY, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT, Cause.TOGETHER,
     # It passed the checks of the node.
     Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_LOCK, Cause.UNKNOWN_LOCK, Cause.DEVICE_TAINT, Cause.NO_POOL,
-    Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.TOO_FEW, Cause.IMPOSSIBLE_CONSTRAINT,
-    Cause.ORDINARY_CLAIMS,
+    Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.WITHDRAWN_DEVICE, Cause.TOO_FEW,
+    Cause.IMPOSSIBLE_CONSTRAINT, Cause.ORDINARY_CLAIMS,
     # Only other pods keep it off the node.
     *_CROWDED, Cause.REFUSED_BEFORE, Cause.COOL_DOWN,
 )  # fmt: skip

@@ -110,6 +110,7 @@ class ClusterState:
             options, self.pool_cache, self.holders, self.device_index, self.claims, self._assumptions
         )
         self.withdrawn = self._pools.withdrawn
+        self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale
         self.touch, self.freed = self._pools.touch, self._pools.freed
 

@@ -22,6 +22,7 @@ from sharing_affinity.engine.state.breaches import Breaches
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.pool_cache import PoolCache, Refreshed
+from sharing_affinity.engine.state.withdrawals import Withdrawals
 from sharing_affinity.engine.types import Changes, Options, PoolId
 from sharing_affinity.locks import DeviceId, LockState
 from sharing_affinity.pools import Pool, PoolState
@@ -46,6 +47,7 @@ class PoolTracker:
         self._claims, self._assumptions = claims, assumptions
         self.pools = pool_cache.pools
         self.breaches = Breaches(pool_cache, options.cool_down)
+        self.withdrawals = Withdrawals(self.pools, holders.ledger)
         self.withdrawn: list[str] = []
         """Assumed claims whose devices were given back to kube-scheduler, by UID."""
 
@@ -126,6 +128,7 @@ class PoolTracker:
         """Update the state that depends on a pool."""
         before, after = pool.before, pool.after
         self._device_index.pool_changed(pool.id)
+        self.withdrawals.changed(pool.id)
         if before is None or after is None or _judged_by(before) != _judged_by(after):
             for uid in self._holders.ledger.claims_in(pool.id):
                 self.touch(self._holders.derive(uid))
@@ -141,6 +144,7 @@ class PoolTracker:
         for pool_id in {device[:2] for device in devices}:
             if pool_id not in self.pools or self.pools[pool_id].affinity:  # the index locates no others
                 self._device_index.pool_touched(pool_id)
+                self.withdrawals.changed(pool_id)
         return devices
 
     def freed(self, devices: Iterable[DeviceId]) -> Hints:

@@ -11,6 +11,7 @@ from sharing_affinity.api import quantity, reasons
 from sharing_affinity.api.keys import cut
 from sharing_affinity.api.reasons import ExtractorReason
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks, SliceStatus
+from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.extraction import Failure
 
 HOLDERS: Final = 16
@@ -120,7 +121,7 @@ def _summary(device: DeviceLock) -> str:
     if device.state is DeviceState.LOCKED:
         lock = " ".join(f"{key}={cut(value, 40)}" for key, value in device.keys)
         return f"{device.device} {lock} ({count})"
-    return f"{device.device} {device.state.value} ({count})"
+    return f"{device.device} {'Withdrawn' if device.reason == WITHDRAWN else device.state.value} ({count})"
 
 
 def _listed(devices: Iterable[DeviceLock]) -> Iterator[dict[str, Any]]:

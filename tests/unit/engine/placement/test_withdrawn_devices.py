@@ -2,10 +2,12 @@
 
 import pytest
 from harness import objects as o
+from harness.preempting import Preempting
 from harness.worlds import World
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, Reason
+from sharing_affinity.engine.placement.placer import DETAIL
 from sharing_affinity.engine.reports.waiting import Category
 
 OLD, GPU = "2025-01-01T00:00:00Z", "gpu.example.com"
@@ -66,3 +68,124 @@ def test_a_node_without_devices_does_not_hide_a_wrong_selector():
 def test_an_empty_pool_without_the_rule_is_kube_schedulers():
     w = World(o.node(), o.device_class(), o.affinity_driver(), published())
     assert (w.try_place("pod", "A").reason, w.engine.affinity_pools()) == (Reason.NOT_OURS, ())
+
+
+def closest(w):
+    w.turns()
+    return [(one.driver, one.category, one.finding.cause) for one in w.engine.waiting_pods()]
+
+
+SHORTAGE = [(o.DRIVER, Category.SHORTAGE, Cause.WITHDRAWN_DEVICE)]
+
+
+def test_a_node_that_has_withdrawn_all_devices_is_named_beside_the_others():
+    w = withdrawn()
+    w.show(o.node("node-b"), o.device_slice([o.device("eth1", fence=False)], pool="node-b"), o.node("node-c"))
+    w.place("other", "A")
+    message = w.refuse("waiter", "B").message
+    assert f"1 node(s): device is in use, and driver {o.DRIVER} has withdrawn it" in message
+    assert "1 node(s) had no matching device" in message
+
+
+@pytest.mark.parametrize(
+    ("count", "expected"), [(2, SHORTAGE), (3, [(o.DRIVER, Category.USER, Cause.TOO_FEW)])]
+)
+def test_withdrawn_devices_count_for_the_size_of_a_request(count, expected):
+    w = withdrawn()
+    w.show(published("eth2"))
+    w.refuse("waiter", "B", requests=[o.request(count=count)])
+    assert closest(w) == expected
+
+
+def test_withdrawn_devices_do_not_hide_a_missing_key():
+    w = withdrawn()
+    w.show(published("eth2"))
+    w.refuse("waiter")
+    assert closest(w) == [(o.DRIVER, Category.USER, Cause.NO_KEYS)]
+
+
+def rooted(name, root):
+    return {"name": name, "attributes": {"example.com/root": {"string": root}}}
+
+
+@pytest.mark.parametrize("nics", [[], [rooted("eth2", "far")]], ids=["none published", "one on another root"])
+def test_a_gpu_waits_for_the_nic_on_its_root(nics):
+    w = withdrawn()
+    w.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
+    w.show(o.device_slice([rooted("gpu-0", "near")], "gpus", driver=GPU), o.device_slice(nics))
+    w.show(o.affinity_driver((), GPU), o.fence_rule(GPU, OLD))
+    w.show(o.node("no-gpu"), o.device_slice([rooted("eth1", "near")], pool="no-gpu"))
+    w.show(o.allocated(o.claim("elsewhere", "A"), "eth2", pool="no-gpu"))
+    claim = {"requests": [o.request("gpu", "gpu"), o.request()]}
+    refusal = w.refuse("both", "A", constraints=[{"matchAttribute": "example.com/root"}], **claim)
+    assert {finding.cause for finding in refusal.diagnosis.counts()} == {
+        Cause.WITHDRAWN_DEVICE,
+        Cause.NO_DEVICE,
+    }
+    assert closest(w) == SHORTAGE
+    w.release("holder")
+    w.show(o.device_slice([rooted("eth1", "near")]))
+    assert isinstance(w.decide("both"), Placed)
+
+
+def test_many_nodes_with_withdrawn_devices_are_not_called_too_small():
+    w = withdrawn()
+    for name in map("n{}".format, range(DETAIL + 5)):
+        w.show(o.node(name), o.device_slice([o.device("eth2", fence=False)], pool=name))
+        w.show(o.allocated(o.claim(name, "A"), "eth1", pool=name))
+    counts = w.refuse("waiter", "B", requests=[o.request(count=2)]).diagnosis.counts()
+    assert Cause.NEVER_ENOUGH() not in counts
+    assert closest(w) == SHORTAGE
+
+
+def test_an_adopted_driver_stays_ours_without_any_slice():
+    w = withdrawn()
+    w.gone("ResourceSlice", "node-a-dev")
+    assert "its slices are gone, although devices are in use" in w.refuse("waiter", "A").message
+    assert closest(w) == [(o.DRIVER, Category.DRIVER, Cause.NO_DEVICES)]
+    w.show(o.device_slice([o.device("eth1", fence=False)], "again"))
+    assert w.locks() == {"eth1": "subnet=A"}
+    assert isinstance(w.decide("waiter"), Placed)
+
+
+def test_a_released_device_no_longer_counts_as_withdrawn():
+    w = withdrawn()
+    assert w.refuse("waiter", "B").finding.cause is Cause.WITHDRAWN
+    w.release("holder")
+    assert w.decide("waiter").finding.cause is Cause.NO_DEVICES
+
+
+def test_equal_pods_share_the_answer():
+    w = withdrawn()
+    for name in "abc":
+        w.add(name, "B")
+    w.turns()
+    assert [(one.finding.cause, one.pods) for one in w.engine.waiting_pods()] == [(Cause.WITHDRAWN, 3)]
+
+
+def contested():
+    w = Preempting("evict", o.node(), o.affinity_driver(), o.fence_rule(added=OLD), published("eth1"))
+    w.start("holder", "A")
+    return w
+
+
+def test_nobody_is_evicted_from_a_device_that_may_not_match():
+    w = contested()
+    w.show(published())
+    w.start("waiter", "B", 10)
+    w.wait(20)
+    assert (w.evicted, w.closed(), w.answers["waiter"].finding.cause) == ([], {}, Cause.WITHDRAWN)
+
+
+def test_a_device_that_is_withdrawn_after_an_eviction_returns_to_the_waiter():
+    w = contested()
+    w.start("waiter", "B", 10)
+    w.wait(2)
+    w.show(published())
+    w.wait(20)
+    assert (w.evicted, w.closed()) == (["holder"], {"eth1": "waiter"})
+    w.start("replacement", "A")
+    w.end("holder")
+    w.show(published("eth1"))
+    w.wait(20)
+    assert (w.devices("waiter"), w.devices("replacement"), w.evicted) == (["eth1"], [], ["holder"])

@@ -59,7 +59,7 @@ def tainted(effect):
             {"WithheldPool": 2},
             {"used": 1, "unusable": 31},
         ),
-        ([o.device_slice([o.device("eth2")])], {"UnknownLock": 1, "clean": 1}, {"free": 16}),
+        ([o.device_slice([o.device("eth2")])], {"Withdrawn": 1, "clean": 1}, {"free": 16}),
     ],
 )
 def test_unusable_devices_are_neither_clean_nor_locked(change, devices, slots):
