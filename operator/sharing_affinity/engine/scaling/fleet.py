@@ -12,6 +12,7 @@ from sharing_affinity.api.placeholders import ASK, BLOCK, GROUP_LABEL, KEEP, ROL
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.scaling.group_nodes import (
     has_holder,
+    has_withdrawn,
     is_bare,
     is_out_of_service,
     members,
@@ -74,5 +75,5 @@ def orphans(state: ClusterState, namespace: str) -> list[Pod]:
 
 
 def _unused(state: ClusterState, node: Node) -> Unused:
-    has_devices = usable_devices(own_pools(state, node), shared=True) > 0
+    has_devices = usable_devices(own_pools(state, node), shared=True) > 0 or has_withdrawn(state, node)
     return Unused(has_devices, room_left(state, node), is_bare(state, node), is_out_of_service(state, node))

@@ -56,7 +56,13 @@ def _is_worth_a_node(pod: Pod, group: NodeGroup, now: float) -> bool:
 
 def is_bare(state: ClusterState, node: Node) -> bool:
     """Whether a node has published no device with sharing affinity, as while it starts."""
-    return not any(pool.affinity and pool.devices for pool in own_pools(state, node))
+    published = any(pool.affinity and pool.devices for pool in own_pools(state, node))
+    return not published and not has_withdrawn(state, node)
+
+
+def has_withdrawn(state: ClusterState, node: Node) -> bool:
+    """Whether a node has devices with sharing affinity that are in use, and not published."""
+    return any(pool.id in state.withdrawals.by_pool() for pool in own_pools(state, node))
 
 
 def is_out_of_service(state: ClusterState, node: Node) -> bool:

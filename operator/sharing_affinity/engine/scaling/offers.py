@@ -80,7 +80,8 @@ def find_offers(
     constraints = constraints_of(pod, fit.volumes.affinities() if fit.volumes else (), group.node_selector)
     if not constraints:
         return None
-    offers, candidates = Offers(group, constraints, fit), samples.matching(constraints)
+    offers = Offers(group, constraints, fit)
+    candidates = [s for s in samples.matching(constraints) if not _lacks_devices(state, s, open_claims)]
     far = [claim for claim in open_claims if remote.is_remote(state, claim)]
     if far and not remote.has_room(
         state, pod, far, candidates[0].node if candidates else blank(group.node_selector)
@@ -97,6 +98,18 @@ def find_offers(
         return None
     _try_samples(sample_devices, pod_claims, candidates, offers)
     return offers
+
+
+def _lacks_devices(state: ClusterState, sample: Sample, claims: Sequence[Claim]) -> bool:
+    """Whether the claims may match devices that were withdrawn from the node of a sample."""
+    return any(
+        state.device_index.may_match(state.classes[spec.device_class], driver)
+        for driver in sample.equipment.lacking
+        for claim in claims
+        for request in claim.requests
+        for _, spec in request.alternatives()
+        if spec.device_class in state.classes
+    )
 
 
 def _try_samples(

@@ -3,6 +3,8 @@
 There is one sample for each instance type and zone, and one for each set of constraints that none of these
 meets. Samples outlive their nodes. So a group grows from zero by the right number, and a pod that did not fit
 on a node does not ask for it again. A change of the group's spec forgets them.
+
+A node from which a driver has withdrawn devices is no sample for the pods of this driver.
 """
 
 from __future__ import annotations
@@ -27,6 +29,7 @@ from sharing_affinity.engine.scaling.group_nodes import (
     usable_devices,
 )
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.withdrawals import unpublished
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
@@ -43,12 +46,14 @@ _STEP: Final = 100
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Equipment:
-    """The slices of a node, and the devices that its overhead holds."""
+    """The slices of a node, and the devices that its overhead holds. ``lacking`` are the drivers that have
+    withdrawn devices which other pods hold."""
 
     slices: tuple[ResourceSlice, ...]
     metadata: tuple[MetadataSlice, ...]
     held: tuple[tuple[DeviceId, Hold], ...]
     devices: int
+    lacking: frozenset[str]
 
 
 @dataclass(frozen=True, eq=False)
@@ -143,7 +148,7 @@ class Samples:
     def _learn(self, known: dict[K, Sample], key: K, node: Node) -> None:
         before = known.pop(key, None)
         sample = self._sample(node) if node.name in self._state.nodes else None
-        if before is not None and (sample is None or _is_shutting_down(node, sample, before)):
+        if before is not None and (sample is None or _is_diminished(node, sample, before)):
             sample = before
         if sample is not None:
             known[key] = sample
@@ -156,11 +161,14 @@ class Samples:
         if not (shared := usable_devices(pools, shared=True)):
             return None
         overhead = tuple(filter(is_overhead, state.usage.load(node.name).pods.values()))
+        held = tuple(self._held_by(overhead))
+        withdrawn = {(*pool.id, name) for pool in pools for name in unpublished(state.ledger, pool.id, pool)}
         equipment = Equipment(
             tuple(member for pool in pools for member in pool.members),
             tuple(member for pool in pools for member in state.pool_cache.metadata_of(pool.id)),
-            tuple(self._held_by(overhead)),
+            held,
             shared + usable_devices(pools, shared=False),
+            frozenset(device[0] for device in withdrawn - {device for device, _ in held}),
         )
         # An ask pod has got to this node, so the taints that it does not tolerate will pass.
         taints = tuple(
@@ -181,9 +189,10 @@ class Samples:
         return (held for uid in uids for held in self._state.ledger.holds_of(uid))
 
 
-def _is_shutting_down(node: Node, sample: Sample, before: Sample) -> bool:
+def _is_diminished(node: Node, sample: Sample, before: Sample) -> bool:
+    """Whether a node is shutting down, or lacks devices that are in use."""
     lost_devices = sample.origin == before.origin and sample.equipment.devices < before.equipment.devices
-    return lost_devices or is_leaving(node)
+    return lost_devices or is_leaving(node) or sample.equipment.lacking > before.equipment.lacking
 
 
 def _by_size(samples: Mapping[tuple[Hashable, str], Sample]) -> list[Sample]:
