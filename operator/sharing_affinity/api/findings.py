@@ -359,6 +359,23 @@ class Cause(Enum):
         "wait until other pods of the namespace have their devices, or raise the operator's --closed-share",
         Actor.ADMINISTRATOR,
     )
+    # A device on a node that the pod excludes. These stand beside the reasons of the nodes, too.
+    HIDDEN_BY_SELECTOR = (
+        "the pod's node selector ({labels}) excludes node {node}, where device {device} {state}",
+        "widen the selector, if the pod may run there",
+        Actor.OWNER,
+    )
+    HIDDEN_BY_AFFINITY = (
+        "the pod's required node affinity{also} excludes node {node}, where device {device} {state}",
+        "widen the affinity, if the pod may run there",
+        Actor.OWNER,
+    )
+    HIDDEN_BY_KUEUE = (
+        "Kueue's topology-aware scheduling set the pod's node selector ({labels}), which excludes node "
+        "{node}, where device {device} {state}",
+        "give such jobs a ResourceFlavor without a Topology, because Kueue does not look at devices",
+        Actor.ADMINISTRATOR,
+    )
     # A device, or all devices of a node.
     NO_KEYS = (
         "claim has no value for sharing affinity key {keys}",

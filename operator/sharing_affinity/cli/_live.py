@@ -11,7 +11,7 @@ from sharing_affinity.api import parse_pod
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.inspection import leadership, offline
+from sharing_affinity.inspection import kueue, leadership, offline
 from sharing_affinity.inspection.offline import Simulation
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -51,7 +51,9 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
         if problem is not None:
             print(f"warning: ignored: {problem}", file=sys.stderr)
         elif raw["kind"] == "Pod":
-            simulation.add(parse_pod(raw))
+            simulation.add(pod := parse_pod(raw))
+            if kueue.has_topology(raw):
+                simulation.in_topology.add(pod.key)
         elif raw["kind"] == "ResourceClaim":
             simulation.claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
     engine.resume_plans(now)

@@ -19,6 +19,7 @@ from sharing_affinity.engine.cycle import SchedulingCycle
 from sharing_affinity.engine.drains import Drains, DrainSearch
 from sharing_affinity.engine.evaluations import Evaluations, at_once, final_answer
 from sharing_affinity.engine.follow_ups import FollowUps
+from sharing_affinity.engine.placement.hidden import hidden_device
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.preemption.admission import Admission
@@ -301,6 +302,10 @@ class Engine:
     def misfit(self, pod: PodKey) -> Finding | None:
         """Why a pod cannot run on the node that its claims select, even if kube-scheduler preempts there."""
         return self._placer.misfit(pod)
+
+    def hidden_device(self, pod: PodKey, now: float) -> Finding | None:
+        """A device that a refused pod would get without its node selector and required node affinity."""
+        return final_answer(lambda: self._placer.attempt(pod, now, hidden_device), self.extract)
 
     def pinned_node(self, pod: PodKey) -> str:
         """The node that the claims of a pod select, if all of them are allocated; otherwise empty."""

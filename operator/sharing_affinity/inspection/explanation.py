@@ -9,7 +9,14 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.command_errors import CommandError, suggestion
 from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
-from sharing_affinity.inspection import binding_conditions, missing_keys, odd_holders, offline, preemption
+from sharing_affinity.inspection import (
+    binding_conditions,
+    kueue,
+    missing_keys,
+    odd_holders,
+    offline,
+    preemption,
+)
 from sharing_affinity.inspection.simulation import Simulation, elsewhere
 
 OUTAGE = "OperatorUnavailable"
@@ -103,6 +110,11 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
             content.update(plan=preemption.plan_fields(plan), outlook=finding_fields(decision.outlook))
         if decision.advice is not None:
             content["suggestion"] = finding_fields(decision.advice)
+        by_nodes = decision.finding is None and not brief
+        if by_nodes and (hidden := simulation.engine.hidden_device(key, offline.EPOCH + after)):
+            content["hidden"] = finding_fields(
+                kueue.blamed(pod, hidden) if key in simulation.in_topology else hidden
+            )
     return content
 
 

@@ -25,7 +25,7 @@ from sharing_affinity.api import (
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.types import makes_plans, uses_evictions
-from sharing_affinity.inspection import controller_manager, preemption
+from sharing_affinity.inspection import controller_manager, kueue, preemption
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kinds, volumes, workloads
 from sharing_affinity.manifests.claim_templates import TEMPLATE
@@ -142,6 +142,8 @@ class _Loader:
                     raw["spec"] = self._defaults.runtime_classes.applied(raw["spec"])
             self._pods.append(pod := parse_pod(raw))
             unknown = pod.unsupported
+            if kueue.has_topology(raw):
+                simulation.in_topology.add(pod.key)
         elif kind == "ResourceClaim":
             claim = parse_claim(raw)
             claim_templates.check_requests(claim, Reader.document_of(raw, kind))

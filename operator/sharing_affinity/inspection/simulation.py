@@ -55,6 +55,8 @@ class Simulation:
     """What repacking has done."""
     repacked: tuple[int, int] | None = None
     """The devices that repacking has freed under the cluster's leader, and the pods that it has moved."""
+    in_topology: set[PodKey] = field(default_factory=set)
+    """The pods that Kueue has admitted to a topology domain."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE
+
+_SUGGESTIONS: Final = ("hidden", "suggestion")
 
 
 def show(content: Mapping[str, Any], wide: bool) -> None:
@@ -47,14 +49,15 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
     reasons = [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
     # Nodes without devices are of interest only where no other node has any.
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
+    if "hidden" in content:  # it has better advice
+        reasons = [entry for entry in reasons if entry["cause"] != "NODE_AFFINITY"]
     reasons = [finding, *reasons] if finding else reasons
     advice = dict.fromkeys((entry["actor"], entry["advice"]) for entry in reasons if entry["advice"])
     plans.show([content])
     if "outlook" in content:
         # The pod waits for its own devices, and no longer for any device.
         advice = {_with_reason(content["outlook"]): None} | {a: None for a in advice if a[0] != "nobody"}
-    if "suggestion" in content:
-        advice[_with_reason(content["suggestion"])] = None
+    advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
     if advice:
         print("What to do:")
     for actor, text in advice:
@@ -69,8 +72,9 @@ def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:
 def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:
     """Print the plans of several pods, and each kind of suggestion once."""
     plans.show(pods)
-    for pod in {pod["suggestion"]["cause"]: pod for pod in reversed(pods) if "suggestion" in pod}.values():
-        print(formats.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod['suggestion'])[1]}", "  ", ""))
+    for field in _SUGGESTIONS:
+        for pod in {pod[field]["cause"]: pod for pod in reversed(pods) if field in pod}.values():
+            print(formats.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod[field])[1]}", "  ", ""))
 
 
 def show_ranking(content: Mapping[str, Any]) -> None:
