@@ -67,6 +67,22 @@ class Cause(Enum):
         "check that the template exists in the pod's namespace",
         Actor.OWNER,
     )
+    MISSING_TEMPLATE = (
+        "ResourceClaimTemplate {template} does not exist",
+        "create it in the pod's namespace; the pod waits for it",
+        Actor.OWNER,
+    )
+    CLAIM_OVER_QUOTA = (
+        "a ResourceQuota refuses the claim from ResourceClaimTemplate {template} ({problem})",
+        "raise the quota, or wait until other claims of the namespace are gone; the next attempt can take "
+        "minutes",
+        Actor.ADMINISTRATOR,
+    )
+    CLAIM_REFUSED = (
+        "kube-controller-manager cannot create the claim from ResourceClaimTemplate {template} ({problem})",
+        "correct the template, or what refuses its claims",
+        Actor.OWNER,
+    )
     FOREIGN_CLAIM = (
         "claim {claim} belongs to another pod",
         "wait until kube-controller-manager creates the claim of this pod",

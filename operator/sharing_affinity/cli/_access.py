@@ -37,6 +37,7 @@ _MEANS: Final = {
     "Service": "pods of one Service may be spread differently",
     "PodDisruptionBudget": "another node may be chosen for preemption, and no victims are chosen",
     "PodGroup": "the rules of pod groups are not considered",
+    "Event": "it is not known whether a quota or a policy refuses the claims of templates",
 }
 
 

@@ -15,6 +15,7 @@ from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 
 if TYPE_CHECKING:
+    from sharing_affinity.inspection.simulation import Simulation
     from sharing_affinity.runtime.kube.client import Client
 
 
@@ -113,9 +114,7 @@ def run(args: argparse.Namespace) -> int:
         foresight.check_stored(simulation)
         warn(controller_manager.stalled(offline.run(simulation)))
     else:
-        from sharing_affinity.cli import _live
-
-        namespace, simulation, unseen = _access.ask(args, lambda client: _live.load(client, namespace, args))
+        namespace, simulation, unseen = _access.ask(args, lambda client: _load(client, namespace, name, args))
         if args.lock_preemption or args.repack:
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
     if name:
@@ -152,6 +151,25 @@ def run(args: argparse.Namespace) -> int:
     ):
         print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
     return GOOD if all(pod["node"] is not None and pod["reason"] != OUTAGE for pod in pods) else FINDINGS
+
+
+async def _load(
+    client: Client, namespace: str, name: str, args: argparse.Namespace
+) -> tuple[str, Simulation, list[dict[str, Any]]]:
+    """Read the cluster, and why the pods in question lack claims."""
+    from sharing_affinity.cli import _access, _live
+    from sharing_affinity.inspection import claim_creation
+    from sharing_affinity.runtime.kube.snapshot import Sight
+
+    namespace, simulation, unseen = await _live.load(client, namespace, args)
+    pods = (
+        pod
+        for key, pod in simulation.every_pod.items()
+        if (key == (namespace, name) if name else args.all_namespaces or key[0] == namespace)
+    )
+    if not await claim_creation.read(client, simulation, pods):
+        unseen += _access.as_json(Sight([], (), (claim_creation.EVENTS,)))
+    return namespace, simulation, unseen
 
 
 def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from sharing_affinity.api import Pod
@@ -80,6 +81,8 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         engine = simulation.engine
         decision = final_answer(lambda: engine.explain(key, offline.EPOCH + after), engine.extract)
     assert not isinstance(decision, Placed)
+    if decision.finding is not None and decision.finding.cause is Cause.NOT_GENERATED:
+        decision = replace(decision, finding=simulation.without_claim.get(key, decision.finding))
     content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
     if decision.finding is not None:
         content["message"] = content["message"] or decision.finding.sentence

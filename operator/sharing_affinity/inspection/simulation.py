@@ -57,6 +57,8 @@ class Simulation:
     """The devices that repacking has freed under the cluster's leader, and the pods that it has moved."""
     in_topology: set[PodKey] = field(default_factory=set)
     """The pods that Kueue has admitted to a topology domain."""
+    without_claim: dict[PodKey, Finding] = field(default_factory=dict)
+    """Why the cluster's kube-controller-manager has not created the claim of a pod."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""
