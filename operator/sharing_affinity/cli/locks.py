@@ -141,9 +141,11 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
         print(time.strftime("%H:%M:%S"))
     wide = args.output == "wide"
     columns = ("POOL", "DEVICE", "STATE", "LOCK", "FREE", "HOLDERS", "CLAIMS")
-    rows = [((pool["driver"],) if wide else ()) + row for pool in pools for row in _rows(pool, wide)]
+    # Most drivers name their pools after the node.
+    by_driver = wide or len({pool["driver"] for pool in pools}) > 1
+    rows = [((pool["driver"],) if by_driver else ()) + row for pool in pools for row in _rows(pool, wide)]
     if rows:
-        formats.table("", (("DRIVER",) if wide else ()) + columns, rows)
+        formats.table("", (("DRIVER",) if by_driver else ()) + columns, rows)
     else:
         print("no affinity pools found")
     if withdrawn := sum(device.reason == WITHDRAWN for locks in wanted for device in locks.devices):
