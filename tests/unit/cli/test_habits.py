@@ -119,6 +119,8 @@ def test_invalid_durations_are_refused(text: str) -> None:
         (["eth1", "eth2", "eth4", "ib0"], "eth1-eth2, eth4, ib0"),
         (["mlx5_1", "mlx5_0"], "mlx5_0-mlx5_1"),
         (["gpu", "nic"], "gpu, nic"),
+        (["gpu-0", "gpu-1"], "gpu-0, gpu-1"),
+        (["gpu-0", "gpu-1", "gpu-2", "gpu-4"], "gpu-0 to gpu-2, gpu-4"),
         (["d08", "d09"], "d08-d09"),
     ],
 )

@@ -134,7 +134,7 @@ def _folded(nodes: Iterable[Mapping[str, Any]]) -> Iterable[tuple[str, str, str]
 
 
 def ranges(names: Iterable[str]) -> str:
-    """``eth1-eth8, ib0``: names that count up are folded."""
+    """``eth1-eth8, gpu-0 to gpu-3, ib0``: names that count up are folded."""
     runs: list[tuple[str, int, int]] = []
     for name in sorted(
         set(names), key=lambda n: [int(p) if p.isdigit() else p for p in re.split(r"(\d+)", n)]
@@ -148,5 +148,7 @@ def ranges(names: Iterable[str]) -> str:
     shown = []
     for stem, low, high in runs:
         first = stem if low < 0 else f"{stem}{low}"
-        shown.append(first if low == high else f"{first}-{stem}{high}")
+        # One more hyphen would make two such names look like one.
+        between = "-" if "-" not in stem else ", " if high == low + 1 else " to "
+        shown.append(first if low == high else f"{first}{between}{stem}{high}")
     return ", ".join(shown)
