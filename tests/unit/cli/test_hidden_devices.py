@@ -1,7 +1,15 @@
 """`explain` names a device that the pod's own rules for nodes keep it from."""
 
+from pathlib import Path
+
 import pytest
+import yaml
 from harness import objects as o
+
+from sharing_affinity.cli import _live
+from sharing_affinity.engine import Options
+from sharing_affinity.inspection.explanation import explanation
+from sharing_affinity.inspection.offline import EPOCH
 
 HOST = "kubernetes.io/hostname"
 ON_A = {"nodeSelector": {HOST: "node-a"}}
@@ -76,3 +84,9 @@ def test_the_owner_is_not_sent_to_a_selector_of_kueue(cli, target):
     out = cli.run("explain", *target, "-f", cluster(cli, spec, *third, annotations=ADMITTED | TOPOLOGY))[1]
     assert f"scheduling set the pod's node selector ({HOST}), which excludes node node-c" in out
     assert "check nodeSelector" not in out
+
+
+def test_kueue_is_named_for_the_objects_of_a_cluster(cli):
+    objects = yaml.safe_load_all(Path(cluster(cli, ON_A, annotations=ADMITTED | TOPOLOGY)).read_text())
+    simulation = _live.of_objects(list(objects), Options(fence_settle=0.0), EPOCH)
+    assert explanation(simulation, ("default", "p"))["hidden"]["cause"] == "HIDDEN_BY_KUEUE"

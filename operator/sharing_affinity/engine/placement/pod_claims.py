@@ -213,9 +213,8 @@ class ClaimReader:
         state = self._state
         withdrawn = state.withdrawals.by_pool()
         drivers = {pool.driver for pool in state.pools.values() if pool.affinity}
-        for driver in sorted(
-            drivers | {driver for driver, _ in withdrawn if driver in state.pool_cache.drivers}
-        ):
+        drivers |= state.pool_cache.drivers.keys() & {driver for driver, _ in withdrawn}
+        for driver in sorted(drivers):
             if any(state.device_index.may_match(known, driver) for known in classes):
                 pools = [pool for pool in state.pool_cache.published_by(driver) if pool.affinity]
                 if held := sum(len(withdrawn.get(pool.id, ())) for pool in pools):
