@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 from collections.abc import Iterator
 
@@ -9,10 +10,13 @@ import hypothesis
 import pytest
 import structlog
 
-pytest_plugins = ["harness.policy", "harness.stages", "e2e.fixtures"]
+pytest_plugins = ["harness.policy", "harness.stages", "harness.unit_stage", "e2e.fixtures"]
 
 # Tests start hundreds of Python processes. Without bytecode, each compiles its libraries for seconds.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+
+# With the default of 700, the collector keeps walking through all imported modules and collected tests.
+gc.set_threshold(50_000)
 
 # Local clusters are never reached through a proxy, also when pytest is called without make.
 _direct = ["localhost", "127.0.0.1", "::1"]

@@ -1,4 +1,4 @@
-"""Only old programs pay for the patches of `deprecated`. Each test needs an interpreter of its own."""
+"""Only old programs pay for the patches of `deprecated`. Each program needs a process of its own."""
 
 import subprocess
 import sys
@@ -13,12 +13,29 @@ packages = "allocator", "api", "engine", "nodes"
 print([name for name in packages if f"sharing_affinity.deprecated.{name}" in sys.modules])
 """
 OPERATOR = "import sharing_affinity.kopf_app, sharing_affinity.runtime.replica, sharing_affinity.webhook.app"
+FORKING = """
+import os, sys
+for program in sys.argv[1:]:
+    if not os.fork():
+        exec(program)
+        sys.stdout.flush()
+        os._exit(0)
+    assert os.wait()[1] == 0
+"""
+IMPORTS = [
+    "from sharing_affinity.engine import Engine, Gone",
+    "from sharing_affinity.engine import *",
+    "import sharing_affinity.engine as e; Engine, Gone = e.Engine, e.Gone",
+    "from sharing_affinity.engine.core import Engine; from sharing_affinity.engine.types import Gone",
+]
 
 
-def last_line(program):
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=120)
+def lines(*programs, before=""):
+    """The output of the programs. They share the time for ``before``, and nothing else."""
+    command = [sys.executable, "-c", before + FORKING, *programs]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
-    return done.stdout.splitlines()[-1]
+    return done.stdout.splitlines()
 
 
 @pytest.mark.parametrize(
@@ -31,26 +48,17 @@ def last_line(program):
     ids=["operator", "driver", "command"],
 )
 def test_the_product_runs_without_patches(program):
-    assert last_line(program + PATCHED) == "[]"
+    assert lines(program + PATCHED)[-1] == "[]"
 
 
-@pytest.mark.parametrize("before", ["", OPERATOR], ids=["alone", "after the operator"])
-@pytest.mark.parametrize(
-    "imports",
-    [
-        "from sharing_affinity.engine import Engine, Gone",
-        "from sharing_affinity.engine import *",
-        "import sharing_affinity.engine as e; Engine, Gone = e.Engine, e.Gone",
-        "from sharing_affinity.engine.core import Engine; from sharing_affinity.engine.types import Gone",
-    ],
-)
-def test_a_program_gets_them_by_any_import(before, imports):
-    program = f"{before}\n{imports}\nprint(Engine().observe(Gone('Pod', 'default', 'web', '')).pods)"
-    assert last_line(program) == "frozenset()"
+@pytest.mark.parametrize("before", ["import kubernetes_cel", OPERATOR], ids=["alone", "after the operator"])
+def test_a_program_gets_them_by_any_import(before):
+    use = "print(Engine().observe(Gone('Pod', 'default', 'web', '')).pods)"
+    found = lines(*(f"{imports}\n{use}" for imports in IMPORTS), before=before)
+    assert dict(zip(IMPORTS, found, strict=True)) == dict.fromkeys(IMPORTS, "frozenset()")
 
 
-@pytest.mark.parametrize("module", ["api.objects", "api.core_objects"])
-def test_an_old_module_brings_them_also_for_packages_that_come_later(module):
-    name = "ResourceSlice" if module == "api.objects" else "Pod"
-    program = f"from sharing_affinity.{module} import {name}\n{OPERATOR}{PATCHED}"
-    assert last_line(program) == "['allocator', 'api', 'engine', 'nodes']"
+def test_an_old_module_brings_them_also_for_packages_that_come_later():
+    old = "api.objects import ResourceSlice", "api.core_objects import Pod"
+    found = lines(*(f"from sharing_affinity.{one}\n{OPERATOR}{PATCHED}" for one in old), before="import kopf")
+    assert found == ["['allocator', 'api', 'engine', 'nodes']"] * 2

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from harness import objects
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from affinity_driver.cli import main
@@ -134,7 +134,6 @@ steps = st.one_of(
 )
 
 
-@settings(max_examples=40)
 @given(st.lists(steps, max_size=30))
 def test_no_order_of_publishing_and_writing_joins_a_mixture(history: list[tuple[Any, ...]]) -> None:
     """The publisher changes its slices, and the file its content, between any two writes of a sidecar that

@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
+import functools
 import json
+import os
+import sys
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
-import jsonschema
 import pytest
 import yaml
 from compatibility import schemas
 
-from sharing_affinity.cli import main
+from sharing_affinity.cli import main, make_parser
 
 JSON = dict[str, Any]
+DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+
+
+@functools.cache
+def _parser(program: str, completing: bool) -> Any:
+    """Building the parser takes longer than most commands. It depends on these arguments alone."""
+    return make_parser()
+
+
+def _known_parser() -> Any:
+    return _parser(sys.argv[0], "_ARGCOMPLETE" in os.environ)
 
 
 class Cli:
@@ -23,14 +37,15 @@ class Cli:
 
     def file(self, *raws: JSON, name: str = "objects.yaml") -> str:
         path = self.folder / name
-        path.write_text(yaml.safe_dump_all(raws, sort_keys=False))
+        path.write_text(yaml.dump_all(raws, Dumper=DUMPER, sort_keys=False))
         return str(path)
 
     def run(self, *argv: str) -> tuple[int, str, str]:
         """Exit code, output and errors of a command."""
         self._capsys.readouterr()
         try:
-            code = main(argv)
+            with mock.patch("sharing_affinity.cli.make_parser", _known_parser):
+                code = main(argv)
         except SystemExit as ended:
             code = int(ended.code or 0)
         return (code, *self._capsys.readouterr())
@@ -40,5 +55,5 @@ class Cli:
         found, out, err = self.run(command, *argv, "-o", "json")
         assert (found, err) == (code, "")
         content: JSON = json.loads(out)
-        jsonschema.validate(content, schemas.closed(command))
+        schemas.validator(command).validate(content)
         return content

@@ -6,8 +6,8 @@ pytest processes.
 
 from __future__ import annotations
 
-import subprocess
-import sys
+import ast
+import functools
 import tomllib
 from collections import Counter
 from pathlib import Path
@@ -49,29 +49,20 @@ def test_finished_areas_exist() -> None:
     assert set(PLAN["finished"]) <= AREAS
 
 
-@pytest.fixture(scope="module")
-def collected() -> set[str]:
-    """All test ids in the files that the plan names, without parameters."""
-    files = sorted({name.partition("::")[0] for item in ITEMS for name in item["tests"]})
-    missing = [name for name in files if not (ROOT / name).is_file()]
-    assert not missing, f"items.toml names files that are not there: {missing}"
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", "--collect-only", "-q", "-p", "no:cacheprovider", *files],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        timeout=300,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return {line.partition("[")[0] for line in done.stdout.splitlines() if "::" in line}
+@functools.cache
+def defined_in(file: str) -> set[str]:
+    """The names of the tests in a file. To import the file would take much longer."""
+    tree = ast.parse((ROOT / file).read_text())
+    functions = (node for node in tree.body if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
+    return {function.name for function in functions if function.name.startswith("test_")}
 
 
 @claimed
-def test_named_tests_exist(item: dict[str, Any], collected: set[str]) -> None:
+def test_named_tests_exist(item: dict[str, Any]) -> None:
     """Also in areas that are not finished: a renamed test must not leave the plan behind."""
-    missing = [name for name in item["tests"] if name.partition("[")[0] not in collected]
-    assert not missing
+    for test in item["tests"]:
+        file, _, name = test.partition("::")
+        assert name in defined_in(file), test
 
 
 @finished

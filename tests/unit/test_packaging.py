@@ -21,6 +21,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from harness import sizes
 
 from e2e import versions
 from tools import uv
@@ -107,7 +108,7 @@ def repository(folder):
 
 
 # git is no prerequisite: a tree from an archive may be tested without it.
-@pytest.mark.parametrize("form", ["*.whl", "*.tar.gz", *(["git"] if shutil.which("git") else [])])
+@pytest.mark.parametrize("form", sizes.first(1, ["*.whl", "*.tar.gz", *["git"] * bool(shutil.which("git"))]))
 def test_an_installed_package_runs_the_main_job_outside_the_checkout(form, dist, tmp_path):
     source = repository(tmp_path / "repository") if form == "git" else next(dist.glob(form))
     run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=tmp_path)

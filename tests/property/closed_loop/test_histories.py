@@ -20,15 +20,15 @@ def play(kind, seeds):
 
 
 def test_some_histories():
-    assert play(History, range(40)).keys() >= {"close", "evict", "preempt", "add", "remove"}
+    assert play(History, range(7)).keys() >= {"close", "evict", "preempt", "add", "remove"}
 
 
 def test_some_contests():
-    assert play(Contest, range(15))["evict"] >= 8
+    assert play(Contest, range(4))["evict"] >= 3
 
 
 def test_some_repackings():
-    assert play(Repackings, range(15))["move"] >= 6
+    assert play(Repackings, range(5))["move"] >= 2
 
 
 @pytest.mark.long

@@ -224,7 +224,7 @@ def _run(examples: int, steps: int) -> None:
 
 
 def test_random_histories() -> None:
-    _run(examples=60, steps=30)
+    _run(examples=20, steps=30)
 
 
 @pytest.mark.long

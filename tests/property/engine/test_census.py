@@ -4,6 +4,7 @@ import random
 
 import pytest
 from harness import objects as o
+from harness import sizes
 from harness.placements import HOST, SHUNNED, ZONE, Zones, namespace, prefers_pod, requires_pod, spreads
 
 from sharing_affinity.engine import Placed
@@ -46,7 +47,7 @@ def change(w, rng):
             w.pod(rng.choice("ab"), namespace=space, nodeName=node, **constraints(rng))
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", sizes.first(2, range(8)))
 def test_a_restart_ranks_the_same(seed, monkeypatch):
     if seed % 2:
         monkeypatch.setattr(census, "_SELECTIONS", 2)

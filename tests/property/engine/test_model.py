@@ -498,4 +498,4 @@ class ClusterLife(RuleBasedStateMachine):
 
 
 TestClusterLife = ClusterLife.TestCase
-TestClusterLife.settings = settings(max_examples=100, stateful_step_count=50, deadline=None)
+TestClusterLife.settings = settings(stateful_step_count=50)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from harness import objects as o
+from harness import sizes
 from harness.preempting import Preempting, budget
 
 from sharing_affinity.engine.types import Evict
@@ -74,7 +75,7 @@ def possible_victims(waiter, holders, allowed):
             yield victims
 
 
-@pytest.mark.parametrize("seeds", [range(start, start + 40) for start in range(0, 160, 40)], ids=str)
+@pytest.mark.parametrize("seeds", sizes.first(1, [range(n, n + 40) for n in range(0, 160, 40)]), ids=str)
 def test_the_victims_are_those_of_a_brute_force_search(seeds):
     evicting = 0
     for seed in seeds:
@@ -120,7 +121,7 @@ class Watched(Preempting):
         super().obey(order)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", sizes.first(2, range(12)))
 def test_replaced_victims_and_new_leaders_cause_no_ping_pong(seed):
     """Each victim comes back as a new pod. Evictions go only downwards, so they end."""
     random = Random(seed)

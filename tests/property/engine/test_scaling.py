@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 from harness import objects as o
+from harness import sizes
 from harness.node_groups import ZONE, Scaling, finish, node_group
 
 from sharing_affinity.api.placeholders import NAMESPACE
@@ -77,7 +78,7 @@ class Cloud(Scaling):
         raise AssertionError("nodes keep coming")
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", sizes.first(8, range(25)))
 def test_whatever_happens_during_a_plan_the_maximum_holds_and_all_ends_well(seed):
     random = Random(seed)
     world = Cloud(random, random.choice((2, 4, 100)))
@@ -97,7 +98,7 @@ def test_whatever_happens_during_a_plan_the_maximum_holds_and_all_ends_well(seed
     assert (world.nodes(), world.kept(), world.asks()) == (set(), set(), [])
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", sizes.first(3, range(10)))
 def test_equal_shares_get_the_fewest_nodes_that_their_locks_allow(seed):
     random = Random(seed)
     world, subnets = Cloud(random, 100), random.choices("abcdefg", k=random.randint(1, 40))

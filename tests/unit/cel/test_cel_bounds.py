@@ -10,8 +10,17 @@ import time
 from dataclasses import replace
 
 import pytest
+from harness import sizes
 
-from kubernetes_cel import CheckError, CostLimitExceeded, Environment, EvaluationError, Outcome, ParseError
+from kubernetes_cel import (
+    CheckError,
+    CostLimitExceeded,
+    Environment,
+    EvaluationError,
+    Outcome,
+    ParseError,
+    patterns,
+)
 
 ENVIRONMENT = Environment.admission()
 OBJECT = {
@@ -152,6 +161,7 @@ def test_big_numbers_and_texts(expression: str) -> None:
     run(expression)
 
 
+@pytest.mark.parametrize("dearer", [16, sizes.long(1)])
 @pytest.mark.parametrize(
     ("test", "ends"),
     [
@@ -160,8 +170,9 @@ def test_big_numbers_and_texts(expression: str) -> None:
         (r'object.text.matches("^[a-y]+" + string(i) + "$")', False),
     ],
 )
-def test_patterns_that_take_long_to_compile_end_an_evaluation(test: str, ends: bool) -> None:
-    """They cost next to nothing, and a thousand of them would take minutes."""
+def test_patterns_that_take_long_to_compile_end_an_evaluation(test, ends, dearer, monkeypatch):
+    """They cost next to nothing, and a thousand of them would take minutes. Dearer ones end sooner."""
+    monkeypatch.setattr(patterns, "_INSTRUCTION", patterns._INSTRUCTION * dearer)
     program = Environment.admission().compile(f'object.list.exists(i, {test}) ? "a" : "b"', output="string")
     outcome = program.run({"object": {"list": list(range(1000)), "text": "z1"}}, cost_limit=1_000_000)
 

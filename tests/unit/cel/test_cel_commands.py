@@ -8,7 +8,6 @@ import json
 from pathlib import Path
 from typing import Any
 
-import jsonschema
 import pytest
 import yaml
 from compatibility import schemas
@@ -44,7 +43,7 @@ DEVICES: dict[str, Any] = {
 
 def published(name: str, content: Any) -> Any:
     """The content, which fits the published schema."""
-    jsonschema.validate(content, schemas.closed(name))
+    schemas.validator(name).validate(content)
     return content
 
 

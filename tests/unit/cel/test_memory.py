@@ -68,6 +68,15 @@ PROGRAMS = {
 }
 
 
+@pytest.fixture
+def frozen():
+    """Keeps the objects of all other tests out of the collections."""
+    gc.freeze()
+    yield
+    gc.unfreeze()
+
+
+@pytest.mark.usefixtures("frozen")
 @pytest.mark.parametrize("kind", PROGRAMS)
 def test_the_estimated_size_of_programs_is_right(kind: str) -> None:
     """Large expressions take at most what they are counted with."""
@@ -76,7 +85,6 @@ def test_the_estimated_size_of_programs_is_right(kind: str) -> None:
     with suppress(CompileError):
         environment.compile(PROGRAMS[kind] + " ", "bool")
     before = memory.used
-    gc.collect()
     tracemalloc.start()
     with suppress(CompileError):
         environment.compile(PROGRAMS[kind], "bool")
@@ -89,7 +97,6 @@ def test_the_estimated_size_of_programs_is_right(kind: str) -> None:
 def test_the_estimated_size_of_small_answers_is_right() -> None:
     memory = Memory()
     memo = Memo[tuple[str, bytes], bool](memory)
-    gc.collect()
     tracemalloc.start()
     for index in range(2000):
         for question in range(10):

@@ -140,7 +140,7 @@ class TestPrepare:
 class TestHostileCalls:
     """The service survives invalid calls, and nothing of them gets into a file name."""
 
-    @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
+    @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
     @given(
         data=st.binary(max_size=300),
         method=st.sampled_from(["NodePrepareResources", "NodeUnprepareResources"]),
