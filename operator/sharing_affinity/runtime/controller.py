@@ -42,6 +42,7 @@ from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
 from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
 from sharing_affinity.runtime.plan_turns import PlanTurns
+from sharing_affinity.runtime.process.clock import Budget
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -91,7 +92,6 @@ class _Orders:
 
     evaluate: bool
     decide: bool
-    release: bool
     shown: Wanted | None
 
 
@@ -105,8 +105,6 @@ class _Result:
     durations: list[float] = field(default_factory=list)
     """The seconds that each decision took."""
     releases: tuple[Release, ...] = ()
-    search: float = 0.0
-    """The seconds that it took to find the releases."""
     follow_ups: tuple[FollowUp, ...] = ()
     review: Review | None = None
     notices: tuple[Notice, ...] = ()
@@ -157,10 +155,9 @@ class Controller:
         self._remaining = 1
         """The minimum number of extractions that decisions wait for."""
         self._next_at = 0.0
-        self._released_at = self._search = 0.0
-        self._follow_at = 0.0
-        """When to search for follow-ups next. Only the engine's thread uses this."""
-        self._plan_turns = PlanTurns()
+        self._releases, self._follow_ups = Budget(clock), Budget(clock)
+        """When to search for each. Only the engine's thread uses them."""
+        self._plan_turns = PlanTurns(clock)
         self.reporting = Reporting(recorder, conditions, views, metrics, clock=clock, new_uuid=new_uuid)
         self.lost_writes = LostWrites(writer, self.ask, self._may_decide, clock)
         self.writes = ClaimWrites(
@@ -174,7 +171,7 @@ class Controller:
             stopping=self._stopping,
             leads=self._leads,
         )
-        self.take_over = TakeOver(lead, self.ask, self.writes, self.reporting, self._feeds)
+        self.take_over = TakeOver(lead, self.ask, self.writes, self.reporting, self._feeds, wall)
 
     def add_feed(self, feed: Reflector) -> None:
         """Add a watch, before `run`."""
@@ -289,7 +286,7 @@ class Controller:
         return BUSY_GATHER if self.writes.busy and self._next_at > self._wall() else GATHER
 
     async def _turn(self) -> None:
-        started = time.perf_counter()
+        started = self._clock()
         if self._lead.leading:
             self.take_over.follow()
         elif not self._stopping.is_set():
@@ -300,23 +297,19 @@ class Controller:
             if isinstance(item, _Changes) and ListBegun() in item.changes:
                 self._listing.add(item.kind.kind)
         orders = self._orders()
-        held = time.perf_counter() - started
+        held = self._clock() - started
         result = await asyncio.get_running_loop().run_in_executor(self._thread, self._work, items, orders)
-        started = time.perf_counter()
+        started = self._clock()
         self._carry_out(result)
-        self._metrics.loop_lag.set(max(held, time.perf_counter() - started))
+        self._metrics.loop_lag.set(max(held, self._clock() - started))
 
     def _orders(self) -> _Orders:
-        now, may_decide = self._clock(), self._may_decide()
-        release = may_decide and now >= self._released_at + max(RELEASES, self._search / RELEASES_SHARE)
-        if release:
-            self._released_at = now
+        may_decide = self._may_decide()
         busy = bool(self.writes.busy)
         return _Orders(
             # In the middle of a list, the state mixes old and new objects.
             evaluate=not self._listing,
             decide=may_decide,
-            release=release,
             shown=self.reporting.due(busy=busy) if may_decide else None,
         )
 
@@ -350,43 +343,41 @@ class Controller:
 
     def _work(self, items: tuple[_Item, ...], orders: _Orders) -> _Result:
         result, engine = _Result(), self._engine
-        until = time.perf_counter() + SLICE
+        until = self._clock() + SLICE
         for item in items:
             if isinstance(item, _Changes):
                 self._apply(item)
             else:
                 result.answers.append((item.answer, *_answer(item.question, engine)))
             result.handled += 1
-            if time.perf_counter() >= until:
+            if self._clock() >= until:
                 break
-        now, began = self._wall(), time.perf_counter()
+        now, began = self._wall(), self._clock()
         if orders.evaluate:
             before, until = engine.extractions.evaluations, began + SLICE
             result.remaining = engine.extract(0)
-            while result.remaining and time.perf_counter() < until:
+            while result.remaining and self._clock() < until:
                 result.remaining = engine.extract(1)
             result.evaluations = engine.extractions.evaluations - before
         if orders.decide and result.handled == len(items):
             # A large selector may take half a second. Decisions get as much time as evaluations.
-            until = time.perf_counter() + max(SLICE, time.perf_counter() - began)
-            result.decided = engine.work(now, self._new_uuid, _Stopwatch(until, result.durations))
-            if orders.release:
-                began = time.perf_counter()
-                result.releases = engine.releases(now)
-                result.search = time.perf_counter() - began
-            if now >= self._follow_at:
-                began = time.perf_counter()
-                result.follow_ups = engine.follow_ups(now)
-                self._follow_at = now + max(FOLLOW_UPS, (time.perf_counter() - began) / RELEASES_SHARE)
+            until = self._clock() + max(SLICE, self._clock() - began)
+            result.decided = engine.work(
+                now, self._new_uuid, _Stopwatch(self._clock, until, result.durations)
+            )
+            if now >= self._releases.due(RELEASES_SHARE, RELEASES):
+                result.releases = self._releases.spend(now, engine.releases)
+            if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
+                result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
             result.review = self._plan_turns.take(engine, now)
             result.remaining = engine.extract(0)
         if orders.shown is not None:
-            result.shown = orders.shown.look_up(engine, time.perf_counter() + SLICE)
+            result.shown = orders.shown.look_up(engine, self._clock() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
         result.withdrawn = engine.withdrawn()
         result.next_at = min(engine.next_at(), self._plan_turns.next_at)
         if engine.expects_follow_ups():
-            result.next_at = min(result.next_at, self._follow_at)
+            result.next_at = min(result.next_at, self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS))
         return result
 
     def _apply(self, item: _Changes) -> None:
@@ -416,7 +407,6 @@ class Controller:
             else:
                 answer.set_result(value)
         self._remaining, self._next_at = result.remaining, result.next_at
-        self._search = result.search or self._search
         self._metrics.extractor_evaluations.inc(result.evaluations)
         for seconds in result.durations:
             self._metrics.decision_seconds.observe(seconds)
@@ -456,12 +446,12 @@ class _Stopwatch:
     """Tells the engine before each decision whether there is time left. Records how long each decision
     took."""
 
-    def __init__(self, until: float, durations: list[float]) -> None:
-        self._until, self._durations = until, durations
+    def __init__(self, clock: Callable[[], float], until: float, durations: list[float]) -> None:
+        self._clock, self._until, self._durations = clock, until, durations
         self._started: float | None = None
 
     def __call__(self) -> bool:
-        now = time.perf_counter()
+        now = self._clock()
         if self._started is not None:
             self._durations.append(now - self._started)
         self._started = now

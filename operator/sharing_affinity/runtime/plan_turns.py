@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import time
-from typing import Final, NamedTuple
+from collections.abc import Callable
+from typing import Final
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import Review
+from sharing_affinity.runtime.process.clock import Budget
 
 SLICE: Final = 0.010
 PLANNING_SHARE: Final = 0.25
@@ -18,34 +19,23 @@ BEHIND_SHARE: Final = 0.03
 """The share of each while pods wait for their decision."""
 
 
-class _Turn(NamedTuple):
-    at: float
-    seconds: float
-
-    def due(self, share: float, least: float = 0.0) -> float:
-        """When the next turn may begin."""
-        return self.at + max(least, self.seconds / share)
-
-
 class PlanTurns:
     """Only the engine's thread uses this."""
 
-    def __init__(self) -> None:
-        self._planned = self._reviewed = _Turn(0.0, 0.0)
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._planning, self._reviews = Budget(clock), Budget(clock)
         self.next_at = float("inf")
         """When to take a turn, also if nothing changes."""
 
     def take(self, engine: Engine, now: float) -> Review | None:
         """Plan and review, as far as either is due."""
         behind, review = engine.next_at() <= now, None
-        if now >= self._planned.due(BEHIND_SHARE if behind else PLANNING_SHARE):
-            began = time.perf_counter()
-            engine.plan(now, lambda: time.perf_counter() < began + SLICE)
-            self._planned = _Turn(now, time.perf_counter() - began)
+        if now >= self._planning.due(BEHIND_SHARE if behind else PLANNING_SHARE):
+            until = self._clock() + SLICE
+            self._planning.spend(now, lambda at: engine.plan(at, lambda: self._clock() < until))
         share = BEHIND_SHARE if behind else REVIEWS_SHARE
-        if now >= self._reviewed.due(share, REVIEWS):
-            began = time.perf_counter()
-            review = engine.review_plans(now)
-            self._reviewed = _Turn(now, time.perf_counter() - began)
-        self.next_at = self._reviewed.due(share, REVIEWS) if engine.expects_plans() else float("inf")
+        if now >= self._reviews.due(share, REVIEWS):
+            review = self._reviews.spend(now, engine.review_plans)
+        self.next_at = self._reviews.due(share, REVIEWS) if engine.expects_plans() else float("inf")
         return review

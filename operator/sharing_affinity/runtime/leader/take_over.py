@@ -12,8 +12,7 @@ allocated since.
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 import structlog
@@ -51,9 +50,10 @@ class TakeOver:
         writes: ClaimWrites,
         reporting: Reporting,
         feeds: Sequence[Reflector],
+        wall: Callable[[], float],
     ) -> None:
         self._lead, self._ask, self._writes = lead, ask, writes
-        self._reporting, self._feeds = reporting, feeds
+        self._reporting, self._feeds, self._wall = reporting, feeds, wall
         self._term = 0
         self._task: asyncio.Task[None] | None = None
         self._stopped = False
@@ -83,7 +83,7 @@ class TakeOver:
         # No other replica has led since that list was requested, and this process has not written before.
         if self._term or (claims.status.listed_from or 0.0) <= self._lead.since:
             await claims.relist()
-        pools, unsettled = await self._ask(_begin)
+        pools, unsettled = await self._ask(lambda engine: _begin(engine, self._wall()))
         if self._leads(term):
             self._term = term
             self._reporting.lead(pools)
@@ -93,7 +93,7 @@ class TakeOver:
         return self._lead.leading and self._lead.term == term
 
 
-def _begin(engine: Engine) -> tuple[tuple[tuple[str, str], ...], int]:
+def _begin(engine: Engine, now: float) -> tuple[tuple[tuple[str, str], ...], int]:
     engine.renew()
-    engine.resume_plans(time.time())
+    engine.resume_plans(now)
     return engine.affinity_pools(), len(engine.unsettled())

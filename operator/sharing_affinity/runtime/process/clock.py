@@ -9,7 +9,9 @@ from __future__ import annotations
 import datetime
 import time
 from collections.abc import Callable
-from typing import Final
+from typing import Final, TypeVar
+
+T = TypeVar("T")
 
 _CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
@@ -25,6 +27,25 @@ def epoch_clock(
     """Return a clock of seconds since the epoch that does not follow later changes of ``wall``."""
     offset = wall() - steady()
     return lambda: offset + steady()
+
+
+class Budget:
+    """Keeps recurring work within a share of the time. ``clock`` measures how long the work takes."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._at = self._seconds = 0.0
+
+    def due(self, share: float, least: float = 0.0) -> float:
+        """Return when the work may begin again: at ``least`` this many seconds after its last start."""
+        return self._at + max(least, self._seconds / share)
+
+    def spend(self, now: float, work: Callable[[float], T]) -> T:
+        """Call ``work`` with ``now``, and note how long it takes."""
+        began = self._clock()
+        result = work(now)
+        self._at, self._seconds = now, self._clock() - began
+        return result
 
 
 def micro_time(wall: datetime.datetime) -> str:

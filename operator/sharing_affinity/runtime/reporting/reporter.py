@@ -85,19 +85,20 @@ class Wanted:
 
     pools: tuple[PoolId, ...]
     slices: tuple[str, ...]
-    count: WaitingCount = field(default_factory=WaitingCount)
+    count: WaitingCount
+    clock: Callable[[], float]
 
     def look_up(self, engine: Engine, until: float) -> Shown:
         """Ask the engine until the time is over. The next turn continues."""
         shown = Shown(waiting=engine.waiting(), pending=engine.pending())
         for pool in self.pools:
-            if time.perf_counter() >= until:
+            if self.clock() >= until:
                 break
             shown.pools[pool] = engine.lock_table([pool])
             if shown.pools[pool]:
                 shown.devices[pool] = engine.device_uses([pool])
         for name in self.slices:
-            if time.perf_counter() >= until:
+            if self.clock() >= until:
                 break
             shown.slices[name] = engine.slice_status(name)
         shown.causes = self.count.advance(engine)
@@ -127,7 +128,7 @@ class Reporting:
         self._blocked: dict[PoolId, frozenset[str]] = {}
         """Unreconstructable devices that are in the log."""
         self._cordoned: set[str] = set()
-        self._waits, self._count = Waits(), WaitingCount()
+        self._waits, self._count = Waits(), WaitingCount(clock)
         self._looked_at = self._counted_at = 0.0
         self._fed_at = float("-inf")
         self._leads = False
@@ -291,7 +292,7 @@ class Reporting:
         """Another replica is the leader, and shows everything."""
         if self._leads:
             self._leads = False
-            self._count = WaitingCount()
+            self._count = WaitingCount(self._clock)
             self._metrics.step_down()
         self._pools.clear()
         self._slices.clear()
@@ -305,7 +306,8 @@ class Reporting:
         if not views and now - self._counted_at < FIGURES:
             return None
         self._counted_at = now
-        return Wanted(tuple(self._pools) if views else (), tuple(self._slices) if views else (), self._count)
+        pools, slices = (tuple(self._pools), tuple(self._slices)) if views else ((), ())
+        return Wanted(pools, slices, self._count, self._clock)
 
     def rests(self) -> float:
         """Seconds until the next update."""

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api.reader import parse_time
@@ -19,18 +18,19 @@ SLICE: Final = 0.005
 class WaitingCount:
     """Counts in slices, because thousands of different pods may wait. Runs in the engine's thread."""
 
-    def __init__(self) -> None:
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
         self._steps: Iterator[Waiting] | None = None
         self._pods: WaitingPods = Counter()
 
     def advance(self, engine: Engine) -> WaitingPods | None:
         """Count for a moment. Returns the result if the count has ended; the next call begins a new one."""
-        until = time.perf_counter() + SLICE
+        until = self._clock() + SLICE
         if self._steps is None:
             self._steps, self._pods = engine.waiting_pods(), Counter()
         for group in self._steps:
             self._pods[group.driver, group.category, group.finding.cause] += group.pods
-            if time.perf_counter() >= until:
+            if self._clock() >= until:
                 return None
         self._steps = None
         return self._pods

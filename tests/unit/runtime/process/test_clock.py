@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from sharing_affinity.runtime.process.clock import elapsed, epoch_clock
+from sharing_affinity.runtime.process.clock import Budget, elapsed, epoch_clock
 
 
 @pytest.mark.parametrize("step", [-3600.0, 3600.0])
@@ -21,10 +21,17 @@ def test_setting_the_system_time_changes_no_duration(step: float) -> None:
     assert clock() == 1_800_000_030.0
 
 
-def test_the_real_clock_runs_and_shows_the_time() -> None:
-    before = elapsed()
-    clock = epoch_clock()
+@pytest.mark.parametrize(("seconds", "due"), [(0.01, 100.5), (2.0, 120.0)])
+def test_work_is_due_after_the_least_pause_and_within_its_share(seconds, due):
+    budget = Budget(iter((7.0, 7.0 + seconds)).__next__)
+    assert budget.spend(100.0, str) == "100.0"
+    assert budget.due(0.1, least=0.5) == due
 
-    assert abs(clock() - time.time()) < 5.0
+
+def test_the_real_clock_runs_and_shows_the_time() -> None:
+    before, earliest = elapsed(), time.time()
+    shown = epoch_clock()()
+
+    assert earliest - 1 < shown < time.time() + 1
     time.sleep(0.02)
     assert elapsed() - before >= 0.02
