@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 from harness import objects as o
+from harness import sizes
 from harness.worlds import World
 
 from sharing_affinity.allocator import Abort, NodeError, Search, search
@@ -17,7 +18,6 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.locks import Ledger
 
-SEEDS = 120
 BROKEN = {"key": "broken", "effect": "NoSchedule"}
 JOINS = {"sharingaffinity.dev/strategy": "NeverSetLock"}
 
@@ -105,9 +105,10 @@ def run(problem, ledger, prune_after):
             return str(error), running.steps
 
 
-def test_counting_changes_no_result():
+@pytest.mark.parametrize("seeds", [60, sizes.long(120)])
+def test_counting_changes_no_result(seeds):
     seen = Counter()
-    for seed in range(SEEDS):
+    for seed in range(seeds):
         w = world(Random(seed))
         w.decide("pod")
         state = w.engine._state
@@ -139,4 +140,4 @@ def test_counting_changes_no_result():
                 assert outcome != "Solution", (seed, name)
                 assert not isinstance(run(problem, Ledger(), 10**9)[0], tuple), (seed, name)
     for kind in ("str", "shorter Solution", "shorter NoneType", "ruled out", "never enough", "impossible"):
-        assert seen[kind] >= SEEDS // 50, seen
+        assert seen[kind] >= 2, seen
