@@ -165,10 +165,13 @@ def test_equal_pods_are_told_less_and_less_often_that_numbers_have_changed() -> 
 
 
 def test_pods_may_wait_for_days() -> None:
-    queue = Queue("a", "b")
+    """No float holds a pause that has doubled 1024 times."""
+    queue = Queue("pod")
     for nodes in range(1, 1100):
+        assert queue.turn() == "pod"
         answer = Unplaced(Reason.NO_NODE, diagnosis=Diagnosis(total_nodes=nodes))
-        queue.park(("default", "a"), Parking("kind", frozenset([POOLS]), answer), queue.now)
+        told = queue.park(("default", "pod"), Parking("kind", frozenset([POOLS]), answer), queue.now)
+        assert (len(told), queue.turn()) == (1, None)
         queue.now += UNHINTED
 
 
