@@ -1,21 +1,39 @@
-"""Runs a function repeatedly beside a test, for example to create and delete pods."""
+"""Runs work beside a test, for example to create and delete pods. If the work fails, the test fails."""
 
 from __future__ import annotations
 
+import asyncio
 import threading
-from collections.abc import Callable
-from typing import Generic, TypeVar
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
+from typing import Any, Generic, TypeVar
 
 from e2e.cluster import wait_for
 
 T = TypeVar("T")
 
 
+@asynccontextmanager
+async def in_background(*loops: Coroutine[Any, Any, object]) -> AsyncIterator[list[asyncio.Task[object]]]:
+    """Run the loops as tasks until the end of the block. A loop that raises or returns fails the test."""
+    try:
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(loop) for loop in loops]
+            yield tasks
+            for task in tasks:
+                task.cancel()
+    except BaseExceptionGroup as errors:
+        raise errors.exceptions[0] if len(errors.exceptions) == 1 else errors  # noqa: B904 - keeps its cause
+    for task in tasks:
+        assert task.cancelled(), f"{task.get_coro()} has ended by itself"
+
+
 class Background(threading.Thread, Generic[T]):
     """``with Background("load", step) as load:`` calls ``step`` with 0, 1, ... until the end of the block.
 
-    ``results`` has the returned values. The calls end with the first exception, which is in ``problem``.
-    ``pause`` is the time between two calls in seconds, ``patience`` the time for the last one.
+    ``results`` has the returned values. The calls end with the first exception, which is in ``problem``, and
+    which the end of the block raises. ``pause`` is the time between two calls in seconds, ``patience`` the
+    time for the last one.
     """
 
     def __init__(
@@ -34,6 +52,8 @@ class Background(threading.Thread, Generic[T]):
     def __exit__(self, *_: object) -> None:
         self._ending.set()
         self.join(self._patience)
+        if self.problem is not None:
+            raise self.problem
 
     def run(self) -> None:
         try:

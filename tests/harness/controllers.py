@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
 from sharing_affinity.engine import Engine, Options
 from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.process.clock import epoch_clock
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 
@@ -37,6 +39,9 @@ def controller(engine: Engine | None = None, **given: Any) -> Controller:
         "metrics": Metrics(),
         **given,
     }
+    with suppress(RuntimeError):  # a test without an event loop
+        clock = asyncio.get_running_loop().time
+        around = {"clock": clock, "wall": epoch_clock(steady=clock), **around}
     return Controller(engine or Engine(Options()), **around)
 
 

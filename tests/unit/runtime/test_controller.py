@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import threading
-import time
 from collections.abc import Callable
 from random import Random
 from typing import Any, cast
 
 import pytest
 from harness import objects as o
+from harness.background import in_background
 from harness.controllers import Lead, controller, until
+from harness.virtual_time import spend
 from prometheus_client import generate_latest
 
 from sharing_affinity.engine import Applied, Decision, Engine, Options, Placed, PodKey, Release
@@ -23,15 +24,13 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 @pytest.mark.parametrize("turns", range(6))
 async def test_a_controller_ends_if_changes_arrive_with_the_cancellation(turns: int) -> None:
     tested = controller()
-    task = asyncio.create_task(tested.run())
-    await asyncio.sleep(0.02)
-    tested.poke()
-    for _ in range(turns):
-        await asyncio.sleep(0)
-    task.cancel()
-    await asyncio.wait([task], timeout=2)
-
-    assert task.cancelled()
+    async with in_background(tested.run()) as (task,):
+        await asyncio.sleep(0.02)
+        tested.poke()
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        task.cancel()
+        await until(task.cancelled)
 
 
 @pytest.mark.parametrize("turns", range(6))
@@ -45,16 +44,13 @@ async def test_a_watch_ends_if_a_relist_is_requested_with_the_cancellation(turns
     async def deliver(*_: object) -> None: ...
 
     feed = Reflector(cast(Any, Refusing()), CLAIMS, deliver, random=Random(1))
-    task = asyncio.create_task(feed.run())
-    await asyncio.sleep(0.05)
-    waiting = asyncio.create_task(feed.relist())
-    for _ in range(turns):
-        await asyncio.sleep(0)
-    task.cancel()
-    waiting.cancel()
-    await asyncio.wait([task], timeout=2)
-
-    assert task.cancelled()
+    async with in_background(feed.run()) as (task,):
+        await asyncio.sleep(0.05)
+        async with in_background(feed.relist()):
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            task.cancel()
+        await until(task.cancelled)
 
 
 async def test_writes_that_do_not_end_in_time_are_cancelled_and_reported() -> None:
@@ -102,6 +98,7 @@ class Writing:
         raise AssertionError
 
 
+@pytest.mark.real_time
 @pytest.mark.parametrize("how", ["stop", "lease"])
 async def test_decisions_during_the_stop_are_not_written(how: str) -> None:
     """Decisions are made in a thread, and the controller may stop at the same time."""
@@ -110,7 +107,7 @@ async def test_decisions_during_the_stop_are_not_written(how: str) -> None:
 
     def end() -> None:
         if how == "stop":
-            asyncio.run_coroutine_threadsafe(tested.stop(1), loop).result(5)
+            asyncio.run_coroutine_threadsafe(tested.stop(1), loop).result(60)
         else:
             lead.leading = False
         decided.set()
@@ -127,14 +124,9 @@ async def test_decisions_during_the_stop_are_not_written(how: str) -> None:
     ):
         engine.observe(Applied(raw), 1.0)
     tested = controller(engine, writer=writer, lead=lead)
-    task = asyncio.create_task(tested.run())
-    async with asyncio.timeout(10):
-        while not decided.is_set():  # noqa: ASYNC110 - set by another thread
-            await asyncio.sleep(0.01)
-        while engine.assumed():  # noqa: ASYNC110 - the controller's turn
-            await asyncio.sleep(0.01)
-    task.cancel()
-    await asyncio.wait([task], timeout=2)
+    async with in_background(tested.run()):
+        await until(decided.is_set)
+        await until(lambda: not engine.assumed())
 
     assert writer.asked == 0
     assert not tested.writes.busy
@@ -150,33 +142,31 @@ async def test_decisions_and_feeds_are_measured() -> None:
     measured, silent = Metrics(), Metrics()
     tested = controller(lead=Lead(leading=True), metrics=measured)
     blind = controller(feeds=[feed], metrics=silent)
-    tasks = [asyncio.create_task(one.run()) for one in (tested, blind)]
-    for raw in (o.device_class(), o.node(), o.claim("p", "A"), o.pod("p")):
-        await tested.deliver(next(kind for kind in FEEDS if kind.kind == raw["kind"]), [Upsert(raw)])
-    await until(lambda: b"decision_seconds_count 0.0" not in generate_latest(measured.registry))
-    await until(lambda: b'feed_age_seconds{kind="ResourceClaim"} +Inf' in generate_latest(silent.registry))
-    for task in tasks:
-        task.cancel()
-    await asyncio.wait(tasks, timeout=2)
+    async with in_background(tested.run(), blind.run()):
+        for raw in (o.device_class(), o.node(), o.claim("p", "A"), o.pod("p")):
+            await tested.deliver(next(kind for kind in FEEDS if kind.kind == raw["kind"]), [Upsert(raw)])
+        await until(lambda: b"decision_seconds_count 0.0" not in generate_latest(measured.registry))
+        await until(
+            lambda: b'feed_age_seconds{kind="ResourceClaim"} +Inf' in generate_latest(silent.registry)
+        )
 
 
 async def test_long_searches_for_releases_leave_time_for_decisions() -> None:
     class Searching(Engine):
-        searches = 0
+        searches = ()
 
         def releases(self, now: float) -> tuple[Release, ...]:
-            self.searches += 1
-            time.sleep(0.2)
+            self.searches += (now,)
+            spend(0.2)
             return super().releases(now)
 
     engine = Searching(Options())
     tested = controller(engine, lead=Lead(leading=True))
-    task = asyncio.create_task(tested.run())
-    await until(lambda: engine.searches)
-    for _ in range(15):
-        await tested.deliver(CLAIMS, [])
-        await asyncio.sleep(0.1)
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(tested.run()):
+        await until(lambda: engine.searches)
+        for _ in range(30):
+            await tested.deliver(CLAIMS, [])
+            await asyncio.sleep(0.1)
 
-    assert engine.searches == 1
+    first, second = engine.searches
+    assert second - first == pytest.approx(2.0, abs=0.11)

@@ -2,7 +2,7 @@
 the cost limit, new selectors on a large cluster, a taint rule for all its pools, or an endless search.
 
 Measured is the CPU time of the loop's thread between two turns, so that a busy machine does not fail the
-test. Other threads can block the loop as well, so probes are timed by the wall clock.
+test. The engine's thread can block the loop as well, so the CPU time of the process is measured too.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from typing import Any, cast
 
 import pytest
 from harness import objects as o
+from harness import sizes
+from harness.background import in_background
 from harness.controllers import until
 
 from sharing_affinity.engine import Engine, Options, Reason
@@ -31,7 +33,8 @@ from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.views import Views
 
-CLAIM_COUNT = 10_000
+pytestmark = pytest.mark.real_time
+
 NODES = 50
 BOUND = 0.3
 """Seconds of CPU: three times the 100 ms that are promised, for machines that are slower or shared. Measured
@@ -57,10 +60,10 @@ class Holds:
 
     async def watch(self) -> None:
         while True:
-            cpu, wall = time.thread_time(), time.monotonic()
+            own, everybody = time.thread_time(), time.process_time()
             await asyncio.sleep(0)
-            self.longest = max(self.longest, time.thread_time() - cpu)
-            self.gap = max(self.gap, time.monotonic() - wall)
+            self.longest = max(self.longest, time.thread_time() - own)
+            self.gap = max(self.gap, time.process_time() - everybody)
             # Let the other threads have the interpreter.
             await asyncio.sleep(0.001)
 
@@ -68,20 +71,16 @@ class Holds:
 @asynccontextmanager
 async def watched(what: str) -> AsyncIterator[Holds]:
     holds = Holds()
-    task = asyncio.create_task(holds.watch())
-    await asyncio.sleep(0)
-    try:
+    async with in_background(holds.watch()):
+        await asyncio.sleep(0)
         yield holds
-    finally:
-        task.cancel()
-        print(f"{what}: held for {holds.longest * 1000:.1f} ms of CPU, {holds.gap * 1000:.1f} ms in all")
+    print(f"{what}: held for {holds.longest * 1000:.1f} ms of CPU, {holds.gap * 1000:.1f} ms in all")
 
 
 @pytest.fixture(autouse=True)
 def collector() -> Iterator[None]:
     """The garbage collector as the operator's process has it."""
     before = gc.get_threshold()
-    gc.collect()
     tune_collector()
     yield
     gc.set_threshold(*before)
@@ -108,10 +107,8 @@ async def controller() -> AsyncIterator[Controller]:
         views=Views(nothing, pacer=pacer, wall=wall, leading=lambda: False),
         metrics=Metrics(),
     )
-    task = asyncio.create_task(made.run())
-    yield made
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(made.run()):
+        yield made
 
 
 async def observe(controller: Controller, *raws: Json) -> None:
@@ -153,21 +150,27 @@ async def relist(controller: Controller, known: Known, claims: list[Json], versi
     await controller.ask(lambda engine: None)
 
 
-async def test_a_relist_and_an_audit_of_ten_thousand_claims(controller: Controller) -> None:
+async def shown(controller: Controller) -> None:
+    """Wait until the views of all changed pools are made."""
+    await until(lambda: not controller.reporting._pools)
+
+
+@pytest.mark.parametrize("count", [2000, sizes.long(10_000)])
+async def test_a_relist_and_an_audit_of_many_claims(controller: Controller, count: int) -> None:
     await publish(controller)
-    claims = [held(number) for number in range(CLAIM_COUNT)]
+    claims = [held(number) for number in range(count)]
     known = Known(CLAIMS)
     async with watched("first list") as first:
         await relist(controller, known, claims)
-        await asyncio.sleep(1.0)
+        await shown(controller)
     async with watched("relist, half of it new") as again:
         for raw in claims[::2]:
             raw["metadata"]["resourceVersion"] = str(int(raw["metadata"]["resourceVersion"]) + 100_000)
         await relist(controller, known, claims, "200000")
-        await asyncio.sleep(1.0)
+        await shown(controller)
     async with watched("relist, half of it gone") as gone:
         await relist(controller, known, claims[::2], "200000")
-        await asyncio.sleep(1.0)
+        await shown(controller)
     async with watched("audit") as audited:
         differences = await audit.compare(controller, claims[::2], "200000")
         controller.tell(await controller.ask(Engine.misplaced))
@@ -179,7 +182,7 @@ async def test_a_relist_and_an_audit_of_ten_thousand_claims(controller: Controll
 
     assert differences == ()
     table = await controller.ask(Engine.lock_table)
-    assert sum(len(d.holders) for locks in table for d in locks.devices) == CLAIM_COUNT / 2
+    assert sum(len(d.holders) for locks in table for d in locks.devices) == count / 2
     for holds in (first, again, gone, audited, rebuilt):
         assert holds.longest < BOUND
 
@@ -220,10 +223,7 @@ async def test_a_hostile_extractor_does_not_block_the_control_loop(controller: C
     async with watched("hostile extractor") as holds:
         await observe(controller, hostile, o.pod("hostile"))
         evaluated = controller._metrics.extractor_evaluations
-        started = time.monotonic()
-        while evaluated._value.get() < 3 and time.monotonic() - started < 30:  # noqa: ASYNC110 - a counter
-            await asyncio.sleep(0.01)
-        assert evaluated._value.get() >= 3
+        await until(lambda: evaluated._value.get() >= 3)
 
     assert holds.longest < BOUND
     # The interpreter switches between threads, so the loop does not wait for an evaluation.

@@ -13,6 +13,8 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import NoAnswerError
 from sharing_affinity.runtime.kube.login import Credentials
 
+pytestmark = pytest.mark.real_time
+
 
 class Login:
     def __init__(self, port: int) -> None:
@@ -42,7 +44,7 @@ async def test_a_write_with_a_failed_repetition_may_have_been_sent() -> None:
     server = Dying()
     async with Client(cast(Any, Login(await server.start()))) as client:
         with pytest.raises(NoAnswerError) as caught:
-            await client.request("PUT", "/claims/c/status", body={}, within=5.0)
+            await client.request("PUT", "/claims/c/status", body={}, within=60.0)
 
     assert len(server.requests) == 1
     assert caught.value.sent
@@ -55,7 +57,7 @@ async def test_a_patch_without_a_connection_was_not_sent() -> None:
     await server.wait_closed()
     async with Client(cast(Any, Login(port))) as client:
         with pytest.raises(NoAnswerError) as caught:
-            await client.request("PATCH", "/claims/c", body={}, within=5.0)
+            await client.request("PATCH", "/claims/c", body={}, within=60.0)
 
     assert not caught.value.sent
 

@@ -11,7 +11,9 @@ from collections.abc import AsyncIterator
 from typing import Any, cast
 
 import pytest
+from harness.background import in_background
 from harness.controllers import until
+from harness.virtual_time import now
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -218,11 +220,9 @@ async def test_a_kind_is_listed_when_it_is_served_at_last(monkeypatch: pytest.Mo
     async def deliver(*_: object) -> None: ...
 
     server = Server()
-    feed = Reflector(cast(Any, server), TAINT_RULES, deliver, random=random.Random(1))
+    feed = Reflector(cast(Any, server), TAINT_RULES, deliver, random=random.Random(1), clock=now)
     monkeypatch.setattr(feed, "_pause", lambda _: asyncio.sleep(0.01))
-    task = asyncio.create_task(feed.run())
-    await until(lambda: feed.synced and not feed.status.served)
-    server.served = True
-    await until(lambda: feed.status.served)
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(feed.run()):
+        await until(lambda: feed.synced and not feed.status.served)
+        server.served = True
+        await until(lambda: feed.status.served)

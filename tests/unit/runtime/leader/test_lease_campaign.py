@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from random import Random
 from typing import Any, cast
 
 import pytest
+from harness.background import in_background
+from harness.controllers import until
+from harness.virtual_time import now
 
 from sharing_affinity.runtime.kube.client import AccessError, Client
 from sharing_affinity.runtime.kube.errors import ApiError, RestoredError
@@ -44,14 +46,10 @@ async def test_the_campaign_waits_for_credentials() -> None:
         identity="me",
         timing=Timing(duration=5.0, renew=4.0, retry=0.05),
         random=Random(1),
+        clock=now,
     )
-    elector.start()
-    try:
-        async with asyncio.timeout(10):
-            while not elector.leading:  # noqa: ASYNC110 - another thread's state
-                await asyncio.sleep(0.01)
-    finally:
-        elector.stop(release=False)
+    async with in_background(elector._campaign()):
+        await until(lambda: elector.leading)
     assert server.failures == 0
 
 
@@ -97,13 +95,8 @@ async def test_a_renewal_that_comes_after_the_deadline_begins_a_new_term() -> No
         random=Random(1),
         clock=lambda: server.now,
     )
-    elector.start()
-    try:
-        async with asyncio.timeout(10):
-            while server.writes < 5:  # noqa: ASYNC110 - another thread's state
-                await asyncio.sleep(0.01)
-    finally:
-        elector.stop(release=False)
+    async with in_background(elector._campaign()):
+        await until(lambda: server.writes >= 5)
     assert told[:3] == [(True, 1), (False, 1), (True, 2)]
 
 
@@ -137,14 +130,10 @@ async def test_an_earlier_state_of_the_lease_ends_the_campaign(holder: str) -> N
         timing=Timing(duration=5.0, renew=4.0, retry=0.01),
         restored=told.append,
         random=Random(1),
+        clock=now,
     )
-    elector.start()
-    try:
-        async with asyncio.timeout(10):
-            while not told:  # noqa: ASYNC110 - another thread's state
-                await asyncio.sleep(0.01)
+    async with in_background(elector._campaign()):
+        await until(lambda: told)
         assert not elector.leading
-    finally:
-        elector.stop(release=False)
     assert "Lease operator has resourceVersion 20, it had 30" in str(told[0])
     assert server.requests == 5

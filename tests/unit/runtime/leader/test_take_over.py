@@ -7,6 +7,7 @@ import time
 
 import pytest
 from harness import objects as o
+from harness.background import in_background
 from harness.controllers import Lead, controller, until
 from structlog.testing import capture_logs
 
@@ -75,12 +76,9 @@ async def test_a_claim_is_written_again_before_the_answer_about_its_lost_write()
     for raw in (o.device_class(), o.node(), o.metadata_slice(), o.device_slice(), lost, o.pod("lost")):
         engine.observe(Applied(raw), time.time())
     tested = controller(engine, feeds=[Feed()], writer=writer, lead=Lead(leading=True, term=1))
-    tasks = [asyncio.create_task(tested.run()), asyncio.create_task(tested.lost_writes.run())]
-    await until(lambda: writer.written and not tested.lost_writes._tasks)
-    assumed = await tested.ask(Engine.assumed)
-    for task in tasks:
-        task.cancel()
-    await asyncio.wait(tasks, timeout=2)
+    async with in_background(tested.run(), tested.lost_writes.run()):
+        await until(lambda: writer.written and not tested.lost_writes._tasks)
+        assumed = await tested.ask(Engine.assumed)
 
     assert assumed == ("uid-default-lost",)
 
@@ -104,15 +102,12 @@ async def test_only_a_few_old_records_are_removed_at_once(monkeypatch: pytest.Mo
             engine.observe(Applied(raw), time.time())
     assert len(engine.old_records()) == 20
     tested = controller(engine, feeds=[Feed()], writer=writer, lead=Lead(leading=True, term=1))
-    tasks = [asyncio.create_task(tested.run()), asyncio.create_task(tested.lost_writes.run())]
-    await until(lambda: writer.asked)
-    await asyncio.sleep(1.5)
-    at_once = writer.asked
-    writer.ended.set()
-    await until(lambda: writer.asked >= 20)
-    for task in tasks:
-        task.cancel()
-    await asyncio.wait(tasks, timeout=2)
+    async with in_background(tested.run(), tested.lost_writes.run()):
+        await until(lambda: writer.asked)
+        await asyncio.sleep(1.5)
+        at_once = writer.asked
+        writer.ended.set()
+        await until(lambda: writer.asked >= 20)
 
     assert at_once == 4
 
@@ -134,17 +129,14 @@ async def test_a_record_that_cannot_be_settled_holds_up_only_its_claim() -> None
         engine.observe(Applied(raw), time.time())
     tested = controller(engine, feeds=[Feed()], writer=writer, lead=Lead(leading=True, term=1))
     with capture_logs() as logs:
-        tasks = [asyncio.create_task(tested.run()), asyncio.create_task(tested.lost_writes.run())]
-        await until(lambda: "other" in writer.written)
-        await until(lambda: any(entry["log_level"] == "warning" for entry in logs))
-        assert writer.written == {"other": "eth2"}
-        writer.refusing = False
-        await until(lambda: not tested.lost_writes._tasks)
-        await tested.deliver(CLAIMS, [Upsert(o.claim("stuck", "A"))])
-        await until(lambda: "stuck" in writer.written)
-    for task in tasks:
-        task.cancel()
-    await asyncio.wait(tasks, timeout=2)
+        async with in_background(tested.run(), tested.lost_writes.run()):
+            await until(lambda: "other" in writer.written)
+            await until(lambda: any(entry["log_level"] == "warning" for entry in logs))
+            assert writer.written == {"other": "eth2"}
+            writer.refusing = False
+            await until(lambda: not tested.lost_writes._tasks)
+            await tested.deliver(CLAIMS, [Upsert(o.claim("stuck", "A"))])
+            await until(lambda: "stuck" in writer.written)
 
     told = [entry for entry in logs if entry["log_level"] == "warning"]
     assert [(entry["claim"], entry["problem"]) for entry in told] == [

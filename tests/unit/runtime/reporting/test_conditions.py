@@ -8,10 +8,12 @@ from collections.abc import Callable
 from typing import Any, cast
 
 from harness import objects as o
+from harness.background import in_background
+from harness.virtual_time import now
 
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.process.pacing import Pacer
-from sharing_affinity.runtime.reporting.conditions import PodConditions
+from sharing_affinity.runtime.reporting.conditions import FORBIDDEN_PAUSE, PodConditions
 
 POD = ("default", "pod")
 
@@ -25,34 +27,34 @@ class Server:
         return {}
 
 
-def running(server: Server, leading: Callable[[], bool]) -> tuple[asyncio.Task[None], PodConditions]:
-    conditions = PodConditions(
+def conditions_for(server: Server, leading: Callable[[], bool]) -> PodConditions:
+    return PodConditions(
         cast(Any, server),
-        pacer=Pacer(1000, 1000),
-        clock=lambda: asyncio.get_running_loop().time(),
+        pacer=Pacer(1000, 1000, clock=now),
+        clock=now,
         wall=lambda: datetime.datetime.now(datetime.UTC),
         leading=leading,
         settle=0.0,
         repeat=0.0,
     )
-    return asyncio.create_task(conditions.run()), conditions
 
 
 async def test_an_earlier_leader_leaves_no_condition_on_a_running_pod() -> None:
     """Its claims could not be allocated when the lease was lost; the next leader could."""
     server, leading = Server(), False
-    task, conditions = running(server, lambda: leading)
-    pending = o.pod("pod")
-    conditions.observed(POD, pending)
-    conditions.failed(POD, pending["metadata"]["uid"], "FailedAffinityAllocation", "0/1 nodes are available")
-    await asyncio.sleep(0.05)
-    conditions.observed(POD, o.pod("pod", nodeName="node-a", status={"phase": "Running"}))
-    leading = True
-    await asyncio.sleep(0.6)
-    task.cancel()
-    await asyncio.wait([task])
+    conditions, pending = conditions_for(server, lambda: leading), o.pod("pod")
+    async with in_background(conditions.run()):
+        conditions.observed(POD, pending)
+        conditions.failed(
+            POD, pending["metadata"]["uid"], "FailedAffinityAllocation", "0/1 nodes are available"
+        )
+        await asyncio.sleep(0.05)
+        conditions.observed(POD, o.pod("pod", nodeName="node-a", status={"phase": "Running"}))
+        leading = True
+        conditions.failed(("default", "later"), "uid", "FailedAffinityAllocation", "0/1 nodes are available")
+        await asyncio.sleep(5)
 
-    assert server.asked == []
+    assert server.asked == ["PATCH /api/v1/namespaces/default/pods/later/status"]
 
 
 async def test_without_permission_a_condition_is_not_written_again_soon() -> None:
@@ -62,10 +64,10 @@ async def test_without_permission_a_condition_is_not_written_again_soon() -> Non
             raise ApiError(403, "Forbidden", "cannot patch pods/status")
 
     server = Forbidding()
-    task, conditions = running(server, lambda: True)
-    conditions.failed(POD, "uid", "FailedAffinityAllocation", "0/1 nodes are available")
-    await asyncio.sleep(0.8)
-    task.cancel()
-    await asyncio.wait([task])
-
-    assert len(server.asked) == 1
+    conditions = conditions_for(server, lambda: True)
+    async with in_background(conditions.run()):
+        conditions.failed(POD, "uid", "FailedAffinityAllocation", "0/1 nodes are available")
+        await asyncio.sleep(FORBIDDEN_PAUSE - 1)
+        assert len(server.asked) == 1
+        await asyncio.sleep(2)
+        assert len(server.asked) == 2

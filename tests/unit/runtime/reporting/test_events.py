@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import datetime
 from collections.abc import Callable
 from typing import Any, cast
+
+from harness import virtual_time
+from harness.background import in_background
 
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.process.pacing import Pacer
@@ -37,7 +39,7 @@ class Server:
 def recorder_for(server: Server, clock: Callable[[], float]) -> Recorder:
     return Recorder(
         cast(Any, server),
-        pacer=Pacer(1000, 1000),
+        pacer=Pacer(1000, 1000, clock=virtual_time.now),
         identity="me",
         namespace="system",
         clock=clock,
@@ -49,15 +51,13 @@ def recorder_for(server: Server, clock: Callable[[], float]) -> Recorder:
 async def test_a_deleted_event_is_created_again() -> None:
     server, now = Server(), 0.0
     recorder = recorder_for(server, lambda: now)
-    task = asyncio.create_task(recorder.run())
-    for deleted in (False, False, True, False):
-        if deleted:
-            server.events.clear()
-        recorder.emit(POD, "NoDevice", "waits for a device")
-        await recorder.flush(1.0)
-        now += 61.0
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(recorder.run()):
+        for deleted in (False, False, True, False):
+            if deleted:
+                server.events.clear()
+            recorder.emit(POD, "NoDevice", "waits for a device")
+            await recorder.flush(1.0)
+            now += 61.0
 
     assert server.asked == ["POST", "PATCH", "PATCH", "POST", "PATCH"]
     assert len(server.events) == 1
@@ -66,13 +66,11 @@ async def test_a_deleted_event_is_created_again() -> None:
 async def test_an_event_that_could_not_be_written_is_written_with_the_next_repetition() -> None:
     server, now = Server(), 0.0
     recorder = recorder_for(server, lambda: now)
-    task = asyncio.create_task(recorder.run())
-    for server.away in (True, False, False):
-        recorder.emit(POD, "NoDevice", "waits for a device")
-        await recorder.flush(1.0)
-        now += 61.0
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(recorder.run()):
+        for server.away in (True, False, False):
+            recorder.emit(POD, "NoDevice", "waits for a device")
+            await recorder.flush(1.0)
+            now += 61.0
 
     assert server.asked == ["POST", "POST", "PATCH"]
     assert len(server.events) == 1
@@ -84,10 +82,8 @@ async def test_an_event_may_repeat_while_it_waits_to_be_written() -> None:
     recorder = recorder_for(server, times.__next__)
     for _ in range(3):
         assert recorder.emit(POD, "NoDevice", "waits for a device")
-    task = asyncio.create_task(recorder.run())
-    await recorder.flush(1.0)
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(recorder.run()):
+        await recorder.flush(1.0)
 
     assert server.notes == ["waits for a device"]
 
@@ -101,12 +97,10 @@ async def test_only_the_newest_of_the_waiting_events_about_a_pod_is_written() ->
         recorder.emit(POD, "NoDevice", note)
         recorder.emit(placed, "NoDevice", note)
     recorder.withdraw(placed.uid)
-    task = asyncio.create_task(recorder.run())
-    await recorder.flush(1.0)
-    recorder.emit(placed, "NoDevice", "no node")
-    await recorder.flush(1.0)
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(recorder.run()):
+        await recorder.flush(1.0)
+        recorder.emit(placed, "NoDevice", "no node")
+        await recorder.flush(1.0)
 
     assert server.notes == ["no node", "no node"]
 
@@ -117,9 +111,7 @@ async def test_mixed_keys_pass_a_full_queue():
     for number in range(1001):
         recorder.emit(About("Pod", "default", f"pod-{number}", str(number)), "NoDevice", "waits")
     recorder.emit(POD, "MixedKeys", "mixed")
-    task = asyncio.create_task(recorder.run())
-    await recorder.flush(5.0)
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(recorder.run()):
+        await recorder.flush(5.0)
 
     assert server.notes[0] == "mixed"

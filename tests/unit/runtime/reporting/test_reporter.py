@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from harness import objects as o
+from harness.background import in_background
 from harness.controllers import controller
 from harness.worlds import nics
 from structlog.testing import capture_logs
@@ -30,19 +31,17 @@ async def test_a_standby_stores_nothing_that_it_does_not_show() -> None:
         look()
 
     tested.reporting.stand_by = count  # type: ignore[method-assign]
-    task = asyncio.create_task(tested.run())
-    for raw in (o.metadata_slice(), o.device_slice()):
-        kind = next(kind for kind in FEEDS if kind.kind == raw["kind"])
-        meta = raw["metadata"]
-        await tested.deliver(kind, [Upsert(raw), Removal(raw["kind"], "", meta["name"], meta["uid"])])
-    await tested.ask(lambda engine: None)
-    await asyncio.sleep(1.2)
-    turns = 0
-    await asyncio.sleep(1.0)
-    task.cancel()
-    await asyncio.wait([task], timeout=2)
+    async with in_background(tested.run()):
+        for raw in (o.metadata_slice(), o.device_slice()):
+            kind = next(kind for kind in FEEDS if kind.kind == raw["kind"])
+            meta = raw["metadata"]
+            await tested.deliver(kind, [Upsert(raw), Removal(raw["kind"], "", meta["name"], meta["uid"])])
+        await tested.ask(lambda engine: None)
+        await asyncio.sleep(1.2)
+        turns = 0
+        await asyncio.sleep(1.0)
 
-    assert turns < 10
+    assert 0 < turns < 10
     assert tested.reporting.rests() == float("inf")
 
 

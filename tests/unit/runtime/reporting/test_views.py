@@ -10,7 +10,9 @@ from contextlib import asynccontextmanager
 from typing import Any, cast
 
 import pytest
+from harness.background import in_background
 from harness.controllers import until
+from harness.virtual_time import now, spend
 
 from sharing_affinity.engine import DeviceLock, DeviceState, Holder, PoolId, PoolLocks, SliceStatus
 from sharing_affinity.runtime.kube import client, errors
@@ -68,15 +70,13 @@ def pool_id(pool: str) -> PoolId:
 async def running(server: Server, lead: Lead) -> AsyncIterator[Views]:
     views = Views(
         cast(Any, server),
-        pacer=Pacer(1000, 1000),
+        pacer=Pacer(1000, 1000, clock=now),
         wall=lambda: datetime.datetime.now(datetime.UTC),
         leading=lambda: lead.leading,
         interval=0.001,
     )
-    task = asyncio.create_task(views.run())
-    yield views
-    task.cancel()
-    await asyncio.wait([task])
+    async with in_background(views.run()):
+        yield views
 
 
 async def test_a_former_leader_writes_no_views() -> None:
@@ -151,14 +151,13 @@ async def test_views_of_many_pools_do_not_block_the_control_loop(monkeypatch: py
         nonlocal turns
         while True:
             turns += 1
+            spend(0.001)
             await asyncio.sleep(0)
 
-    task = asyncio.create_task(others())
-    async with running(Server(), Lead()) as views:
+    async with in_background(others()), running(Server(), Lead()) as views:
         monkeypatch.setattr(views, "_pool", unchanged)
         views.show_pools(map(pool_id, POOLS), map(locks, POOLS))
         await until(lambda: len(seen) == len(POOLS))
-    task.cancel()
     assert len(set(seen)) == len(POOLS)
 
 
