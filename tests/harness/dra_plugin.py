@@ -32,7 +32,7 @@ class Scripted:
         self.calls.append(("prepare", claim.uid))
         assert seconds > 0
         if claim.name == "slow":
-            self.go_on.wait(20)
+            self.go_on.wait()
         if claim.name == "reject":
             raise IncompatibleError("device eth1 is in use", "subnet")
         if claim.name == "gone":

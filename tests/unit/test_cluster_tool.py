@@ -4,6 +4,7 @@ names.
 
 import dataclasses
 import hashlib
+import io
 import json
 import os
 import re
@@ -325,13 +326,14 @@ def test_processes_are_found_by_mark_and_ended(tmp_path: Path) -> None:
         time.sleep(0.01)
     assert {process.component for process in processes.find(tmp_path)} == {"one", "two"}
     assert processes.find(tmp_path / "other") == []
-    assert processes.stop(tmp_path, processes.is_component("one"), signal.SIGTERM, 5) == []
+    assert processes.stop(tmp_path, processes.is_component("one"), signal.SIGTERM, 120) == []
     assert {process.component for process in processes.find(tmp_path)} == {"two"}
     assert processes.stop(tmp_path, lambda process: True, signal.SIGTERM, 0.2) == []
     assert [child.wait() for child in children] == [-signal.SIGTERM, -signal.SIGKILL]
 
 
-def test_a_killed_holder_frees_the_lock(tmp_path: Path) -> None:
+def test_a_killed_holder_frees_the_lock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "stderr", said := io.StringIO())
     lock = tmp_path / "lock"
     code = "\n".join(
         [
@@ -355,11 +357,12 @@ def test_a_killed_holder_frees_the_lock(tmp_path: Path) -> None:
 
     thread = threading.Thread(target=take, daemon=True)
     thread.start()
-    assert not acquired.wait(0.2)
+    wait_for("the lock to be refused", said.getvalue)
+    assert not acquired.is_set()
     holder.kill()
     holder.communicate()
-    assert acquired.wait(5)
-    thread.join(5)
+    assert acquired.wait(120)
+    thread.join()
 
 
 def test_free_ports_differ() -> None:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import errno
+import os
 import threading
-import time
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -17,7 +17,9 @@ from affinity_driver.claims.status import prepared_entries
 from affinity_driver.disk import Disk
 from affinity_driver.errors import HardwareError, IncompatibleError
 from affinity_driver.state.checkpoint import CheckpointFile
+from affinity_driver.state.locks import FileLocks
 from affinity_driver.state.prepared import Phase
+from e2e.cluster import PATIENCE, wait_for
 
 
 @pytest.fixture
@@ -244,28 +246,44 @@ class TestRestart:
         assert rig.programmed("eth1") == {}
 
 
-def test_a_prepare_during_an_unprepare_waits_and_prepares(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def awaited(monkeypatch):
+    """The claims and devices whose lock was taken when a thread asked for it."""
+    keys, held = set(), FileLocks.held
+
+    def noting(locks, key):
+        if (descriptor := locks.take(key)) is None:
+            keys.add(key)
+        else:
+            os.close(descriptor)
+        return held(locks, key)
+
+    monkeypatch.setattr(FileLocks, "held", noting)
+    return keys
+
+
+def test_a_prepare_during_an_unprepare_waits_and_prepares(rig, monkeypatch, awaited):
     """https://github.com/kubernetes/kubernetes/issues/140527"""
     entered, go_on = threading.Event(), threading.Event()
     release = rig.profile.release
 
     def slow(device: str) -> None:
         entered.set()
-        assert go_on.wait(10)
+        assert go_on.wait(PATIENCE)
         release(device)
 
     rig.prepare(nic_claim("1"))
     monkeypatch.setattr(rig.profile, "release", slow)
     unpreparing = threading.Thread(target=rig.state.unprepare, args=("1",))
     unpreparing.start()
-    assert entered.wait(10)
+    assert entered.wait(PATIENCE)
     preparing = threading.Thread(target=rig.prepare, args=(nic_claim("1"),))
     preparing.start()
-    preparing.join(0.3)
+    wait_for("the prepare to reach the lock", lambda: "1" in awaited)
     assert preparing.is_alive(), "the prepare did not wait for the unprepare"
     go_on.set()
-    unpreparing.join(10)
-    preparing.join(10)
+    unpreparing.join(PATIENCE)
+    preparing.join(PATIENCE)
     assert rig.cdi_files() == {"1"}
     assert rig.programmed("eth1") == {"subnet": "a"}
     assert rig.state.snapshot().claims["1"].phase is Phase.COMPLETED
@@ -278,18 +296,18 @@ def test_a_slow_device_delays_no_other(rig: Rig, monkeypatch: pytest.MonkeyPatch
     def slow(device: str, keys: Mapping[str, str]) -> None:
         if device == "eth1":
             entered.set()
-            assert go_on.wait(10)
+            assert go_on.wait(PATIENCE)
         configure(device, keys)
 
     monkeypatch.setattr(rig.profile, "configure", slow)
     slow_one = threading.Thread(target=rig.prepare, args=(nic_claim("1"),))
     slow_one.start()
-    assert entered.wait(10)
+    assert entered.wait(PATIENCE)
     rig.prepare(nic_claim("2", "b", "eth2"))
     with pytest.raises(IncompatibleError):
         rig.prepare(nic_claim("3", "other"))
     go_on.set()
-    slow_one.join(10)
+    slow_one.join(PATIENCE)
     assert rig.cdi_files() == {"1", "2"}
 
 
@@ -307,7 +325,7 @@ def test_racing_claims_of_different_keys_never_share(rig: Rig) -> None:
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(20)
+        thread.join(PATIENCE)
     assert len(outcomes) == 6
     assert len(set(outcomes)) == 1
 
@@ -324,7 +342,7 @@ class TestTwoInstances:
         assert rig.prepare(nic_claim("2", "B"))
         assert rig.programmed("eth1") == {"subnet": "B"}
 
-    def test_a_device_is_programmed_by_one_at_a_time(self, rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_device_is_programmed_by_one_at_a_time(self, rig, monkeypatch, awaited):
         """The old one is at it when the kubelet asks the new one about the same claim."""
         other = rig.restart()
         begun, go_on, order = threading.Event(), threading.Event(), list[str]()
@@ -332,7 +350,7 @@ class TestTwoInstances:
 
         def slow(device: str, keys: Any) -> None:
             begun.set()
-            go_on.wait(20)
+            go_on.wait(PATIENCE)
             configure(device, keys)
             order.append("old")
 
@@ -343,15 +361,15 @@ class TestTwoInstances:
         monkeypatch.setattr(other.profile, "configure", quick)
         first = threading.Thread(target=rig.prepare, args=(nic_claim("1", "A"),))
         first.start()
-        begun.wait(20)
+        begun.wait(PATIENCE)
         waiting = [threading.Thread(target=other.prepare, args=(nic_claim(uid, "A"),)) for uid in ("1", "2")]
         for thread in waiting:
             thread.start()
-        time.sleep(0.2)
+        wait_for("both to reach a lock", lambda: awaited >= {"1", "eth1"})
         assert order == []
         go_on.set()
         for thread in (first, *waiting):
-            thread.join(20)
+            thread.join(PATIENCE)
         assert order == ["old", "new", "new"]  # asked again, the profile finds the device as it should be
         assert rig.cdi_files() == {"1", "2"}
 
@@ -384,23 +402,23 @@ class TestTwoInstances:
 
         def hangs(device: str, keys: Mapping[str, str]) -> None:
             at_work.set()
-            go_on.wait(60)
+            go_on.wait(2 * PATIENCE)
 
         monkeypatch.setattr(rig.profile, "configure", hangs)
         old = threading.Thread(target=rig.prepare, args=(nic_claim("1", "A"),))
         old.start()
-        assert at_work.wait(10)
+        assert at_work.wait(PATIENCE)
         started: list[Rig] = []
         new = threading.Thread(target=lambda: started.append(rig.restart()))
         new.start()
-        new.join(20)
+        new.join(PATIENCE)
         try:
             assert started, "the new instance waits for the old one's device"
             assert started[0].prepare(nic_claim("2", "B", "eth2"))
         finally:
             go_on.set()
-            old.join(20)
-            new.join(20)
+            old.join(PATIENCE)
+            new.join(PATIENCE)
 
     def test_of_two_concurrent_unprepares_the_last_resets_the_device(self, rig: Rig) -> None:
         other = rig.restart()
@@ -414,7 +432,7 @@ class TestTwoInstances:
             for thread in leaving:
                 thread.start()
             for thread in leaving:
-                thread.join(20)
+                thread.join(PATIENCE)
             assert [rig.programmed(device) for device in rig.devices] == [{}, {}], f"round {number}"
 
 

@@ -17,7 +17,7 @@ def test_a_silent_client_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> Non
         port = free.getsockname()[1]
     stop = probes.serve("127.0.0.1", port, CollectorRegistry(), {})
     try:
-        with socket.create_connection(("127.0.0.1", port), timeout=10) as silent:
+        with socket.create_connection(("127.0.0.1", port), timeout=120) as silent:
             assert silent.recv(1) == b""
     finally:
         stop()

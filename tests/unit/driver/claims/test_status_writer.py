@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -10,9 +9,11 @@ from typing import Any
 import pytest
 from harness.driver_rig import nic_claim
 
+from affinity_driver.claims import status_writer
 from affinity_driver.claims.status_writer import StatusWriter
 from affinity_driver.kube import ApiError
 from affinity_driver.state.prepared import NodeState, Phase, PreparedClaim, Share
+from e2e.cluster import PATIENCE, wait_for
 
 DRIVER = "nic.example.com"
 
@@ -55,7 +56,10 @@ def writer(api: Any, observed: Observed, *prepared: PreparedClaim) -> StatusWrit
         (ApiError(0, "", "no answer"), "retried", []),
     ],
 )
-def test_outcomes_of_failed_status_writes(error: ApiError, outcome: str, problems: list[str]) -> None:
+def test_outcomes_of_failed_status_writes(error, outcome, problems, monkeypatch):
+    # The clock stands still, so that the first write is due and its repetition is not.
+    monkeypatch.setattr(status_writer, "SETTLE", 0.0)
+    monkeypatch.setattr(status_writer, "time", SimpleNamespace(monotonic=lambda: 0.0, time=lambda: 0.0))
     claim = nic_claim("1", "a")
 
     class Refusing:
@@ -77,13 +81,11 @@ def test_outcomes_of_failed_status_writes(error: ApiError, outcome: str, problem
     observed = Observed()
     made = writer(Refusing(), observed, claim)
     made.start(made.state())
-    deadline = threading.Event()
-    while not observed.outcomes:
-        deadline.wait(0.01)
+    wait_for("an outcome", lambda: observed.outcomes, pause=0.01)
     assert observed.outcomes[0] == outcome
     assert observed.problems == problems
     assert (set(made._notes) == {"1"}) == (outcome == "retried")
-    made.stop(2)
+    made.stop(PATIENCE)
     assert not made._thread.is_alive()
 
 
@@ -105,5 +107,5 @@ def test_status_of_a_claim_on_another_node_is_not_written(still_known: bool) -> 
     made = writer(Moved(), observed, *([claim] if still_known else []))
     made.changed("default", claim.name, "1")
     made.start(NodeState("boot", {}))
-    made.stop(10)
+    made.stop(PATIENCE)
     assert observed.outcomes == ["unchanged"]

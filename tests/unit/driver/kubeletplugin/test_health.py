@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import grpc
@@ -15,7 +13,7 @@ import pytest
 from affinity_driver.kubeletplugin import health
 from affinity_driver.kubeletplugin.health import SERVICES, HealthService
 from affinity_driver.kubeletplugin.server import UnixServer, method
-from e2e.cluster import wait_for
+from e2e.cluster import PATIENCE, wait_for
 
 
 class Devices:
@@ -23,16 +21,36 @@ class Devices:
 
     def __init__(self) -> None:
         self.faults = {"eth1": "", "eth2": ""}
-        self.hang = threading.Event()
+        self.answers, self.hangs = threading.Event(), threading.Event()
+        self.answers.set()
         self.changes = 0
 
     def look(self) -> dict[str, str]:
-        while self.hang.is_set():
-            time.sleep(0.01)
+        if not self.answers.is_set():
+            self.hangs.set()
+            self.answers.wait()
         return dict(self.faults)
 
     def changed(self) -> None:
         self.changes += 1
+
+
+class Clock:
+    """Stands for the module `time`. The test moves it."""
+
+    passed = set_by = 0
+
+    def monotonic(self) -> float:
+        return self.passed
+
+    def time(self) -> float:
+        return self.passed + self.set_by
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
+    monkeypatch.setattr(health, "time", made := Clock())
+    return made
 
 
 @pytest.fixture
@@ -41,24 +59,24 @@ def devices() -> Devices:
 
 
 @pytest.fixture
-def channel(devices: Devices, tmp_path: Path) -> Iterator[grpc.Channel]:
-    service = HealthService("node-a", devices.look, devices.changed, check_seconds=0.05, report_seconds=1)
+def channel(devices: Devices, clock: Clock, tmp_path: Path) -> Iterator[grpc.Channel]:
+    service = HealthService("node-a", devices.look, devices.changed, check_seconds=0.01)
     server = UnixServer(tmp_path / "h.sock", service.handlers(), 8)
     server.start()
     service.start()
     with grpc.insecure_channel(f"unix:{tmp_path / 'h.sock'}") as made:
         yield made
     service.close()
-    stopping = threading.Thread(target=server.stop, args=(20,))
+    stopping = threading.Thread(target=server.stop, args=(2 * PATIENCE,))
     stopping.start()
-    stopping.join(5)
+    stopping.join(PATIENCE)
     assert not stopping.is_alive(), "an open stream kept the server from stopping"
 
 
-def watch(channel: grpc.Channel, name: str, timeout: float = 20) -> Any:
+def watch(channel: grpc.Channel, name: str) -> Any:
     messages: Any = SERVICES[name]
     call = method(channel, messages, "DRAResourceHealth", "NodeWatchResources")
-    return call(messages.NodeWatchResourcesRequest(), timeout=timeout)
+    return call(messages.NodeWatchResourcesRequest(), timeout=PATIENCE)
 
 
 def seen(answer: Any) -> dict[str, tuple[int, str]]:
@@ -82,25 +100,31 @@ def test_current_state_and_changes_are_reported(devices: Devices, channel: grpc.
     wait_for("the change to be told", lambda: devices.changes == 1)
 
 
-def test_reports_stop_when_the_check_hangs(devices: Devices, channel: grpc.Channel) -> None:
-    stream = watch(channel, "v1.DRAResourceHealth", timeout=4)
-    times = [next(stream).devices[0].last_updated_time for _ in range(2)]
-    assert times[1] > times[0]
-    devices.hang.set()
-    with pytest.raises(grpc.RpcError) as ended:
-        list(stream)
-    devices.hang.clear()
-    assert ended.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
+def reported_at(stream: Any) -> int:
+    return next(stream).devices[0].last_updated_time
 
 
-def test_reports_are_repeated_after_a_clock_change(
-    monkeypatch: pytest.MonkeyPatch, channel: grpc.Channel
-) -> None:
+def test_reports_stop_when_the_check_hangs(devices: Devices, channel: grpc.Channel, clock: Clock) -> None:
+    stream = watch(channel, "v1.DRAResourceHealth")
+    assert reported_at(stream) == 0
+    clock.passed = 10
+    assert reported_at(stream) == 10
+    devices.answers.clear()
+    assert devices.hangs.wait(PATIENCE)
+    clock.passed = 20
+    assert reported_at(watch(channel, "v1.DRAResourceHealth")) == 10
+    clock.passed = 100
+    devices.answers.set()
+    assert reported_at(stream) == 100
+
+
+def test_reports_are_repeated_after_a_clock_change(channel: grpc.Channel, clock: Clock) -> None:
     """A node that boots with a wrong clock: without reports the kubelet forgets the devices' health."""
-    stream = watch(channel, "v1.DRAResourceHealth", timeout=10)
-    first = next(stream).devices[0].last_updated_time
-    monkeypatch.setattr(health, "time", SimpleNamespace(time=lambda: first - 3600, monotonic=time.monotonic))
-    assert next(stream).devices[0].last_updated_time == first - 3600
+    stream = watch(channel, "v1.DRAResourceHealth")
+    assert reported_at(stream) == 0
+    clock.set_by = -3600
+    clock.passed = 10
+    assert reported_at(stream) == 10 - 3600
 
 
 def test_streams_do_not_starve_each_other(channel: grpc.Channel) -> None:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import threading
-import time
+from types import SimpleNamespace
 from typing import Any
 
 import grpc
@@ -13,7 +12,9 @@ from harness.kubelet import KubeletClient
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from affinity_driver.kubeletplugin import service
 from affinity_driver.proto import dra_v1_pb2 as dra
+from e2e.cluster import PATIENCE, wait_for
 
 
 def claim(name: str, uid: str | None = None) -> dict[str, Any]:
@@ -73,21 +74,30 @@ class TestPrepare:
         assert "invalid claim UID" in entry[uid].error
         assert served.plugin.calls == []
 
-    def test_work_outlives_the_deadline_and_the_retry_joins_it(
-        self, served: Served, client: KubeletClient
-    ) -> None:
-        first = client.prepare(claim("slow"), claim("good"), timeout=1)
+    def test_work_outlives_the_deadline_and_the_retry_joins_it(self, served, client, monkeypatch):
+        def clock():
+            """The deadline passes when the first claim has its answer."""
+            return 3600.0 * len(served.seen.calls)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(service, "time", SimpleNamespace(monotonic=clock))
+            first = client.prepare(claim("good"), claim("slow"))
         assert "still in progress" in first["uid-slow"].error
         assert first["uid-good"].error == ""
-        threading.Timer(0.3, served.plugin.go_on.set).start()
-        second = client.prepare(claim("slow"), timeout=10)
-        assert second["uid-slow"].error == ""
+
+        def join_and_go_on(*job):
+            joined = submit(*job)
+            served.plugin.go_on.set()
+            return joined
+
+        submit = served.service._jobs.submit
+        monkeypatch.setattr(served.service._jobs, "submit", join_and_go_on)
+        assert client.prepare(claim("slow"))["uid-slow"].error == ""
         assert served.plugin.calls.count(("prepare", "uid-slow")) == 1
 
     def test_a_cancelled_call_does_not_stop_the_work(self, served: Served, client: KubeletClient) -> None:
         call = client.start_prepare(claim("slow"))
-        while ("prepare", "uid-slow") not in served.plugin.calls:
-            time.sleep(0.01)
+        wait_for("the work to begin", lambda: ("prepare", "uid-slow") in served.plugin.calls)
         call.cancel()
         served.plugin.go_on.set()
         assert client.prepare(claim("slow"))["uid-slow"].error == ""
@@ -102,34 +112,29 @@ class TestPrepare:
         https://github.com/kubernetes/kubernetes/issues/140527
         """
         slow = claim("slow")
+        served.service.margin = 3600.0  # each call is at its deadline
 
         def begin(operation: str) -> str:
             if operation == "prepare":
-                return str(client.prepare(slow, timeout=1)["uid-slow"].error)
-            return client.unprepare(slow, timeout=1)["uid-slow"]
+                return str(client.prepare(slow)["uid-slow"].error)
+            return client.unprepare(slow)["uid-slow"]
 
         for operation in ["prepare", "unprepare", "prepare", "unprepare"][: 3 if last == "prepare" else 4]:
             assert "still in progress" in begin(operation)
         served.plugin.go_on.set()
-        assert served.service.drain(10)
+        assert served.service.drain(PATIENCE)
         assert served.plugin.prepared == ({"uid-slow"} if last == "prepare" else set())
 
-    def test_thirty_waiting_claims_delay_no_other(self, served: Served, client: KubeletClient) -> None:
+    def test_thirty_waiting_calls_delay_no_other(self, served: Served, client: KubeletClient) -> None:
         waiting = [
-            threading.Thread(
-                target=client.prepare, args=(claim("slow", f"uid-slow-{number}"),), kwargs={"timeout": 8}
-            )
+            client.start_prepare(*(claim("slow", f"{uid}-{number}") for uid in "ab"), timeout=PATIENCE)
             for number in range(30)
         ]
-        for thread in waiting:
-            thread.start()
-        time.sleep(0.3)
-        start = time.monotonic()
+        wait_for("all claims to be in progress", lambda: len(served.plugin.calls) == 60)
         assert client.prepare(claim("good"))["uid-good"].error == ""
-        assert time.monotonic() - start < 6, "it waited for others"
+        assert served.plugin.prepared == {"uid-good"}, "it waited for others"
         served.plugin.go_on.set()
-        for thread in waiting:
-            thread.join(10)
+        assert {entry.error for call in waiting for entry in call.result().claims.values()} == {""}
 
     def test_too_many_claims_are_refused_whole(self, client: KubeletClient) -> None:
         with pytest.raises(grpc.RpcError) as refused:
@@ -183,4 +188,4 @@ class TestHostileCalls:
             client.start_prepare(claim("slow", f"u{number % 10}")).cancel()
         served.plugin.go_on.set()
         assert client.prepare(claim("good"))["uid-good"].error == ""
-        assert served.service.drain(10)
+        assert served.service.drain(PATIENCE)

@@ -10,7 +10,7 @@ import pytest
 from affinity_driver.kube import ApiError
 from affinity_driver.publish import loop
 from affinity_driver.publish.loop import Loop
-from e2e.cluster import wait_for
+from e2e.cluster import PATIENCE, wait_for
 
 SLICES = "/apis/example.com/v1/slices"
 DOWN = ApiError(503, "ServiceUnavailable", "down")
@@ -29,7 +29,7 @@ class Watched:
         if self.error is not None:
             raise self.error
         yield "ADDED"
-        self._open.wait(10)
+        self._open.wait(PATIENCE)
 
     def close(self) -> None:
         self._open.set()
@@ -57,10 +57,10 @@ def test_the_loop_survives_many_failures(monkeypatch: pytest.MonkeyPatch) -> Non
         return 60.0
 
     made = started(api, sync)
-    assert good.wait(30), f"the loop ended after {len(passes)} passes"
+    assert good.wait(PATIENCE), f"the loop ended after {len(passes)} passes"
     wait_for("watches to be tried again for as long", lambda: api.times > many)
     made.stop()
-    made.join(5)
+    made.join(PATIENCE)
 
 
 def test_a_watch_survives_unexpected_errors() -> None:
@@ -72,10 +72,10 @@ def test_a_watch_survives_unexpected_errors() -> None:
         return 60.0
 
     made = started(api, sync)
-    assert passes.acquire(timeout=10)
+    assert passes.acquire(timeout=PATIENCE)
     wait_for("the watch to fail", lambda: api.times > 0)
     api.error = None
-    assert passes.acquire(timeout=10), "the watch ended, and changes go unnoticed"
+    assert passes.acquire(timeout=PATIENCE), "the watch ended, and changes go unnoticed"
     made.stop()
     api.close()
-    made.join(5)
+    made.join(PATIENCE)
