@@ -36,7 +36,7 @@ unexport PYTHONHOME PYTHONPATH PYTHONSAFEPATH VIRTUAL_ENV
 # Without bytecode, every process compiles its imports again, which takes seconds.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help python bootstrap try demo test test-all test-long ci lint format bench docs images release build lock clean
+.PHONY: help python bootstrap try demo test test-all test-long deflake ci lint format bench docs images release build lock clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 20
@@ -68,6 +68,9 @@ test-all: bootstrap ## all tests this host can run; STAGES= and ARGS= narrow it
 
 test-long: bootstrap ## the tests that are too slow for make test-all; STAGES=1.38 runs only those of Kubernetes 1.38
 	@exec "$(PY)" -m tools.run_tests --stages "$(or $(STAGES),long 1.38)" -- $(ARGS)
+
+deflake: bootstrap ## repeat make test-all with shuffled modules on busy cores; ROUNDS=3, SEED= repeats a round
+	@exec "$(PY)" -m tools.deflake --stages "$(STAGES)" $(if $(SEED),--seed "$(SEED)") $(if $(ROUNDS),--rounds "$(ROUNDS)") -- $(ARGS)
 
 ci: bootstrap ## lint and make test-all with the strictness of CI
 	@exec env CI=true "$(PY)" -m tools.run_tests --lint --stages "$(STAGES)" -- $(ARGS)
