@@ -19,7 +19,7 @@ from typing import Any
 import yaml
 
 from sharing_affinity.api import Extractor, names
-from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.extractors import ANY, DEFAULT, LAST, PRECEDENCE, PREFERRED, extractor_problems
 from sharing_affinity.extraction import CelEvaluator
 
@@ -105,7 +105,7 @@ def _extractor_problems(found: dict[int, Extractor]) -> Iterator[tuple[int, str]
             if total > names.POOL_COST_BUDGET:
                 yield (
                     line,
-                    f"{extractor.name}: the extractors up to here have an estimated cost of {total}, over "
+                    f"{extractor.name}: for the extractors up to here, {estimated_cost(total)}, over "
                     f"the budget of {names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}",
                 )
                 return

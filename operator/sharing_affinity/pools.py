@@ -29,6 +29,7 @@ from sharing_affinity.api import (
     TaintRule,
     names,
 )
+from sharing_affinity.api.cost_advice import estimated_cost
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.lenient import lenient_slices
 from sharing_affinity.api.reasons import PoolState as PoolState
@@ -532,5 +533,5 @@ def extractor_problems(owners: Sequence[_Owner], estimate: Estimate) -> Iterator
             # An extractor that does not compile has no estimate. It fails on every claim.
             cost += estimate(extractor.expression) or 0
     if cost > names.POOL_COST_BUDGET:
-        message = f"its extractors may cost {cost}, over the shared budget of {names.POOL_COST_BUDGET}"
+        message = f"{estimated_cost(cost)}, over the shared budget of {names.POOL_COST_BUDGET} for extractors"
         yield ExtractorProblem(owners[-1], None, message)

@@ -42,7 +42,7 @@ def test_a_valid_file() -> None:
             GOOD + "  - {name: a, expression: objekt.x}\n  - {name: b, expression: '1'}",
             ["f:5: a: ", "f:6: b: "],
         ),
-        (GOOD + COSTLY, ["f:5: c: the extractors up to here have an estimated cost"]),
+        (GOOD + COSTLY, ["f:5: c: for the extractors up to here, the estimated cost"]),
     ],
 )
 def test_every_mistake_is_reported_with_its_line(text: str, problems: list[str]) -> None:

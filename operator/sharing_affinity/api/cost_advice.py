@@ -12,6 +12,8 @@ from typing import Final
 
 _MAX_SHOWN: Final = 300
 """Characters of a rewritten expression that a message repeats."""
+_NO_BOUND: Final = 2**60
+"""An unknown size counts as 2**64, and reading a text costs a tenth of its size."""
 _MANUAL: Final = "docs/cel.md says what to write instead"
 _EXAMPLE: Final = "string(parameters.?vlan.hasValue() ? parameters.vlan : 0)"
 _OR_VALUE: Final = re.compile(
@@ -22,6 +24,11 @@ _OR_VALUE: Final = re.compile(
     re.VERBOSE,
 )
 _OPTIONAL: Final = re.compile(r"\.(orValue|value|optMap)\(")
+
+
+def estimated_cost(estimate: int) -> str:
+    """State an estimate, as a clause of a message."""
+    return "the estimated cost " + ("has no bound" if estimate >= _NO_BOUND else f"is {estimate}")
 
 
 def cost_advice(*expressions: str) -> str:

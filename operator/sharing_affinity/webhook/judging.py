@@ -25,7 +25,7 @@ from sharing_affinity.api import (
     parse_affinity_driver,
     parse_metadata_slice,
 )
-from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,9 +99,8 @@ def _extractors(found: MetadataSlice | AffinityDriver, environment: Environment)
             yield Finding(path, "Invalid value", extractor.expression, f"compilation failed: {error.message}")
             continue
         if estimate > names.POOL_COST_BUDGET:
-            bound = "has no bound" if estimate >= 2**60 else f"is {estimate}"
             detail = (
-                f"too complex, exceeds cost limit: the estimated cost {bound}, the budget of a pool is "
+                f"too complex, exceeds cost limit: {estimated_cost(estimate)}, the budget of a pool is "
                 f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}"
             )
             yield Finding(path, "Forbidden", None, detail)

@@ -1,6 +1,8 @@
 """The expression that a refusal for cost advises is admitted, and gives the values of the refused one."""
 
 import pytest
+from harness import objects as o
+from harness.worlds import World
 
 from kubernetes_cel import from_json
 from sharing_affinity import extraction
@@ -31,6 +33,7 @@ def values(expression):
     [
         "string(parameters.?vlan.orValue(0))",
         "string(parameters.?link.?vlan.orValue(1))",
+        "string(parameters.?sharing.?spacePartitioningConfig.?partitionCount.orValue(1))",
         "string( object.link.?vlan.orValue( -1 ) )",
         "string(parameters.?trust.orValue(false))",
         'string(parameters.?vlan.orValue(""))',
@@ -68,6 +71,23 @@ def test_other_causes_are_left_to_the_manual():
     assert cost_advice("parameters.list.sort()[0]") == "docs/cel.md says what to write instead"
     harmless = 'parameters.?a.orValue("") == "x" ? parameters.list.sort()[0] : ""'
     assert "so write" not in cost_advice(harmless)
+
+
+@pytest.mark.parametrize(
+    ("expressions", "said"),
+    [
+        (["string(parameters.?a.?b.orValue(0))"] * 2, "the estimated cost has no bound"),
+        (["parameters.list.map(x, x.id)[0]"] * 8, "the estimated cost is 1065064"),
+    ],
+)
+def test_what_doctor_prints_has_a_number_only_for_a_bounded_cost(expressions, said):
+    extractors = [{"name": f"key{i}", "expression": text} for i, text in enumerate(expressions)]
+    devices = o.device_slice([o.device(fence=False)])
+    w = World(o.node(), o.affinity_driver(extractors), o.fence_rule(), devices)
+
+    (pool,), (driver,) = w.engine.lock_table(), w.engine.driver_statuses(w.now)
+    assert said in pool.message
+    assert said in driver.accepted_message
 
 
 def test_lint_accepts_what_it_advises(cli):

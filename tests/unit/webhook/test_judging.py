@@ -67,7 +67,7 @@ def test_the_budget_is_shared_by_the_generation() -> None:
     half = {f"k{n}": COSTLY for n in range(4)}
     assert said(raw("b", {"x": COSTLY}), peer("a", half)) == []
     (found,) = said(raw("b", {f"x{n}": COSTLY for n in range(4)}), peer("a", half))
-    assert found.startswith("spec.sharingAffinity: Forbidden: pool p: its extractors may cost 1146992, over")
+    assert found.startswith("spec.sharingAffinity: Forbidden: pool p: the estimated cost is 1146992, over")
 
 
 def test_an_unbounded_estimate_is_reported_once() -> None:

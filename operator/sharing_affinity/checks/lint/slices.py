@@ -22,7 +22,7 @@ from sharing_affinity.api import (
     parse_slice,
     parse_taint_rule,
 )
-from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
 from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
 from sharing_affinity.manifests.documents import Document, version_problem
@@ -140,12 +140,11 @@ def _extractors(
             yield finding(document, path, "compile", f"{extractor.name} ({problem.kind}): {problem.message}")
             continue
         if program.estimate.max > names.POOL_COST_BUDGET:
-            cost = "has no bound" if program.estimate.max >= 2**60 else f"is {program.estimate.max}"
             yield finding(
                 document,
                 path,
                 "cost",
-                f"{extractor.name}: the estimated cost {cost}, over the pool's budget of "
+                f"{extractor.name}: {estimated_cost(program.estimate.max)}, over the pool's budget of "
                 f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}",
             )
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from sharing_affinity.api import Extractor, Quantity, names, quantity
-from sharing_affinity.api.cost_advice import cost_advice
+from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
@@ -155,7 +155,7 @@ def _accept(state: ClusterState, extractors: Collection[Extractor]) -> _Acceptan
             return _Acceptance(False, SliceReason.DOES_NOT_COMPILE, message, None, extractor.name)
         total += cost
     if total > names.POOL_COST_BUDGET:
-        message = f"its expressions may cost {total}, over the budget of {names.POOL_COST_BUDGET}"
+        message = f"for its expressions, {estimated_cost(total)}, over the budget of {names.POOL_COST_BUDGET}"
         advice = cost_advice(*(extractor.expression for extractor in extractors))
         return _Acceptance(False, SliceReason.TOO_EXPENSIVE, f"{message}; {advice}", total)
     return _Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
