@@ -14,9 +14,9 @@ from sharing_affinity.command_errors import FINDINGS, GOOD
 _OTHER_COLUMNS: Final = 50
 
 
-def show(findings: Sequence[Finding], output: str) -> int:
-    """Print the findings. Returns the exit code."""
-    healthy = all(finding.verdict != WRONG for finding in findings)
+def show(findings: Sequence[Finding], output: str, *, finished: bool = True) -> int:
+    """Print the findings. Returns the exit code. A check that has not ``finished`` is no success."""
+    healthy = finished and all(finding.verdict != WRONG for finding in findings)
     if output != "table":
         content = {"healthy": healthy, "findings": [asdict(finding) for finding in findings]}
         sys.stdout.write(formats.as_text(content, output))
