@@ -26,6 +26,12 @@ PLACES = {
         "inference-2": ["node-r/gpu-0", "node-r/pci-0000-11-00-2"],
         "inference-3": [],
     },
+    "dra-example-driver": {
+        "inference-1": ["node-e/gpu-0"],
+        "training": ["node-e/gpu-1"],
+        "inference-2": ["node-e/gpu-0"],
+        "notebook": [],
+    },
 }
 #: The pods of any-subnet, each with its device and the one subnet in its allocation. None: the pod waits.
 ANY_SUBNET = {

@@ -3,7 +3,8 @@
 The verdicts for NVIDIA follow from kubernetes-sigs/dra-driver-nvidia-gpu at 95932046. In
 cmd/gpu-kubelet-plugin/device_state.go, getConfigResultsMap picks the last config of the device's kind, and
 validateNoOverlappingPreparedDevices compares the normalized configs as a whole. The verdicts for
-cni-dra-driver follow from the manuals of the CNI plugins and of Linux's ipvlan.
+cni-dra-driver follow from the manuals of the CNI plugins and of Linux's ipvlan. dra-example-driver (31914ce)
+compares nothing, so its claims share if it would apply equal settings: the last config, normalized.
 """
 
 import re
@@ -13,7 +14,7 @@ import yaml
 from harness import objects as o
 from harness import recipes
 
-NVIDIA, CNI, ALIGNED = recipes.PLACES
+NVIDIA, CNI, ALIGNED, EXAMPLE = recipes.PLACES
 
 
 @pytest.mark.parametrize("recipe", recipes.PLACES)
@@ -38,10 +39,13 @@ def test_lint_finds_nothing(cli, recipe):
     assert cli.answer("lint", "-f", recipes.path(recipe))["findings"] == []
 
 
-@pytest.mark.parametrize(("page", "shown"), [("nvidia", [NVIDIA]), ("network-recipes", [CNI, ALIGNED])])
+@pytest.mark.parametrize(
+    ("page", "shown"), [("nvidia", [NVIDIA]), ("network-recipes", [CNI, ALIGNED]), ("drivers", [EXAMPLE])]
+)
 def test_pages_show_the_tested_objects(page, shown):
     text = (recipes.EXAMPLES.parent / "docs" / f"{page}.md").read_text()
-    blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)]
+    sections = text.partition("\n## ")[2]
+    blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", sections, re.DOTALL)]
 
     tested = [recipes.objects(recipe, "SharingAffinityDriver")[-1] for recipe in shown]
     assert [block for block in blocks if block.get("kind") == "SharingAffinityDriver"] == tested
@@ -216,3 +220,36 @@ CNI_PAIRS = {
 def test_cni_claims_share_as_linux_allows(cli, case):
     one, other, accepted = CNI_PAIRS[case]
     assert (share(cli, CNI, one, other), share(cli, CNI, other, one)) == (accepted, accepted)
+
+
+def mock(strategy=None, **fields):
+    sharing = {"sharing": {"strategy": strategy, **fields}} if strategy else {}
+    return {"apiVersion": "gpu.resource.example.com/v1alpha1", "kind": "GpuConfig", **sharing}
+
+
+def slices(interval):
+    return mock("TimeSlicing", timeSlicingConfig={"interval": interval})
+
+
+def parts(count):
+    return mock("SpacePartitioning", spacePartitioningConfig={"partitionCount": count})
+
+
+EXAMPLE_PAIRS = {
+    "no config, no sharing": (asks(), asks(mock()), True),
+    "no config, TimeSlicing": (asks(), asks(mock("TimeSlicing")), True),
+    "no config, Default": (asks(), asks(slices("Default")), True),
+    "no config, Long": (asks(), asks(slices("Long")), False),
+    "no config, one part": (asks(), asks(parts(1)), False),
+    "one part by default": (asks(mock("SpacePartitioning")), asks(parts(1)), True),
+    "equal parts": (asks(parts(4)), asks(parts(4)), True),
+    "other parts": (asks(parts(4)), asks(parts(10)), False),
+    "the last config counts": (asks(slices("Long"), parts(4)), asks(parts(4)), True),
+    "the claim resets the class": (asks(mock(), of_class=[parts(4)]), asks(), True),
+}
+
+
+@pytest.mark.parametrize("case", EXAMPLE_PAIRS)
+def test_claims_for_the_example_driver_share_if_it_applies_equal_settings(cli, case):
+    one, other, equal = EXAMPLE_PAIRS[case]
+    assert (share(cli, EXAMPLE, one, other), share(cli, EXAMPLE, other, one)) == (equal, equal)
