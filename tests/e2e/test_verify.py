@@ -27,7 +27,8 @@ from affinity_driver.profiles.nic import NicProfile
 prepare.check_compatible = lambda *_: None
 
 class Careless(NicProfile):
-    pass
+    def slot_capacity(self):
+        return {"value": "16", "requestPolicy": {"default": "16", "validRange": {"min": "2"}}}
 """
 
 
@@ -76,7 +77,8 @@ def findings(process: subprocess.Popen[str]) -> dict[str, tuple[str, str]]:
 
 
 def test_a_driver_that_refuses_other_settings(driver: Product, tmp_path: Path) -> None:
-    driver.driver(driver.cluster.nodes()[0], "--fence-settle=1")
+    """It has more devices than a claim can have."""
+    driver.driver(driver.cluster.nodes()[0], "--fence-settle=1", "--devices=40")
     process = start(driver.cluster, tmp_path, "--yes")
     found = findings(process)
     assert process.returncode == 0
@@ -86,6 +88,7 @@ def test_a_driver_that_refuses_other_settings(driver: Product, tmp_path: Path) -
 
 
 def test_a_driver_that_refuses_nothing(driver: Product, tmp_path: Path) -> None:
+    """Its default request takes a whole device."""
     (tmp_path / "careless.py").write_text(CARELESS)
     driver.driver(driver.cluster.nodes()[0], "--fence-settle=1", f"--profile={tmp_path / 'careless.py'}")
     process = start(driver.cluster, tmp_path, "--yes")

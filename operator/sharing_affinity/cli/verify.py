@@ -10,9 +10,11 @@ examples:
   sharing-affinity verify --driver nic.example.com -f claims.yaml --yes
 
 The files have claims, templates, or only the parameters for the driver. Two of
-them must have different settings, which no other pod should use.
+them must have different settings, which no other pod should use. The test uses
+the DeviceClass, selectors, tolerations and capacity requests of the claims.
 
-Exit code: 0 if the driver works, 1 if something is wrong.
+Exit code: 0 if the driver works, 1 if something is wrong or the test cannot
+finish.
 """
 
 
@@ -22,15 +24,15 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser = subparsers.add_parser(
         "verify",
         help="try a DRA driver with test pods",
-        description="Start test pods on a node whose shared devices are all free. Check that pods with equal "
-        "settings share the devices, and that a pod with other settings waits for them. This takes about a "
-        "minute. Everything is removed at the end.",
+        description="Start test pods on a shared device that is free. Check that pods with equal settings "
+        "share the device, and that a pod with other settings waits for it. This takes about a minute. "
+        "Everything is removed at the end.",
         epilog=_EPILOG,
     )
     add = parser.add_argument
     add("--driver", required=True, metavar="NAME", help="name of the DRA driver")
     _arguments.add_files(parser, "configurations for the driver")
-    add("--device-class", metavar="NAME", help="DeviceClass to use (default: the one that has the devices)")
+    add("--device-class", metavar="NAME", help="DeviceClass to use (default: that of the claims)")
     add("--image", help="image of the pods, with the program sleep (default: the operator's)")
     add(
         "--yes",
@@ -42,13 +44,13 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def run(args: argparse.Namespace) -> int:
-    """0: the driver works; 1: something is wrong; 2: bad input; 3: no access to the cluster."""
-    from sharing_affinity.checks.verify import planning, trial
+    """0: the driver works; 1: a fault, or no result; 2: bad input; 3: no access to the cluster."""
+    from sharing_affinity.checks.verify import samples, trial
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.manifests import sources
 
-    configs = planning.read(sources.files(args.filename, args.recursive), args.driver)
+    configs = samples.read(sources.files(args.filename, args.recursive), args.driver)
     options = {"device_class": args.device_class, "image": args.image, "yes": args.yes}
     findings = _access.ask(args, lambda client: trial.check(client, args.driver, configs, **options))
-    return check_results.show(findings, args.output)
+    return check_results.show(findings, args.output, finished=findings[-1].check == trial.LAST_STEP)

@@ -1,54 +1,72 @@
-"""The test of ``sharing-affinity verify`` before anything is created: its node, its claims, and its pods.
+"""The test of ``sharing-affinity verify`` before anything is created: its device, its claims, and its pods.
 
-Each claim takes all shared devices of one node. So a claim with other settings has to wait, however many
-devices there are.
+All claims select one free device, so a claim with other settings has to wait. If no attribute tells several
+devices apart, each claim takes as many of them as it can. The engine plays the test first, and a test that
+would fail with a working driver is refused.
 """
 
 from __future__ import annotations
 
-import json
 import uuid
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from itertools import islice
 from typing import Any, Final
 
-from sharing_affinity.api import DeviceConfig, names
+from sharing_affinity.api import names
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
-from sharing_affinity.command_errors import FINDINGS, CommandError
-from sharing_affinity.engine import Applied, Engine, Options, Placed
-from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract, in_scope_configs
+from sharing_affinity.checks.verify import samples
+from sharing_affinity.checks.verify.choices import Choice, Choices, Obstacle
+from sharing_affinity.checks.verify.samples import as_sample
+from sharing_affinity.engine import Applied, Decision, Engine, Gone, Options, Placed
 from sharing_affinity.inspection import offline
-from sharing_affinity.manifests.documents import located, read_parameters
-from sharing_affinity.manifests.request_keys import CLAIM_KINDS, parse
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.runtime.kube import snapshot
 
 JSON = dict[str, Any]
 
 LIFETIME: Final = 900
 """Seconds after which a pod ends and frees its devices, even if this command was killed."""
+REHEARSALS: Final = 50
+"""The most choices of a device that the engine plays. Each evaluates a new selector on every device."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """All pods run on ``node``. The two ``configs`` have different settings."""
+    """All pods run on ``node``. The two ``configs`` have different settings: samples, or parameters alone.
+
+    ``requests`` has the fields of the request for each. ``allocation`` is what the first pod will get.
+    """
 
     driver: str
     device_class: str
     node: str
     configs: tuple[Any, Any]
+    requests: tuple[JSON, JSON] = ({}, {})
+    allocation: Mapping[str, Any] = field(default_factory=dict)
+
+    def parameters(self, config: int) -> tuple[Any, ...]:
+        return as_sample(self.configs[config]).configs
+
+    def devices(self) -> str:
+        """The devices of the first pod and what it takes of each, for people."""
+        results = self.allocation["devices"]["results"]
+        consumed = [f"{name}={amount}" for name, amount in results[0].get("consumedCapacity", {}).items()]
+        return " ".join((", ".join(result["device"] for result in results), *consumed))
 
     def claim(self, name: str, config: int) -> JSON:
-        shared = f'device.driver == "{self.driver}" && device.allowMultipleAllocations'
-        exactly = {"deviceClassName": self.device_class, "allocationMode": "All"}
-        request = {"name": "all", "exactly": {**exactly, "selectors": [{"cel": {"expression": shared}}]}}
-        opaque = {"driver": self.driver, "parameters": self.configs[config]}
+        request = {
+            "name": "shared",
+            "exactly": {"deviceClassName": self.device_class, **self.requests[config]},
+        }
+        configs = [{"opaque": {"driver": self.driver, "parameters": one}} for one in self.parameters(config)]
         return {
             "apiVersion": names.RESOURCE_API_VERSION,
             "kind": "ResourceClaim",
             "metadata": {"name": name},
-            "spec": {"devices": {"requests": [request], "config": [{"opaque": opaque}]}},
+            "spec": {"devices": {"requests": [request], "config": configs}},
         }
 
     def pod(self, name: str, image: str) -> JSON:
@@ -81,16 +99,8 @@ class Plan:
 
 
 def read(files: Iterable[str], driver: str) -> list[Any]:
-    """The parameters for the driver in these files: those of claims and templates, or whole files."""
-    found: list[Any] = []
-    for file in files:
-        documents, parameters = read_parameters(file)
-        claims = [located(document, parse) for document in documents if document.raw["kind"] in CLAIM_KINDS]
-        found += [
-            config.parameters for claim in claims for config in claim.configs if config.driver == driver
-        ]
-        found += [] if documents else [parameters]
-    return found
+    """The parameters for the driver in these files, without the requests that they belong to."""
+    return [config for sample in samples.read(files, driver) for config in sample.configs]
 
 
 def plan(
@@ -100,78 +110,86 @@ def plan(
     device_class: str | None,
     version: KubernetesVersion = DEFAULT_VERSION,
 ) -> Plan:
-    """Choose the DeviceClass, two configurations, and a node without pods that use the driver's devices.
+    """Choose two of the samples or parameters in ``configs``, and a free device that can serve both.
 
     Raises `CommandError` if there is none.
     """
     # The operator creates beta DeviceTaintRules only if it counts them.
     engine = Engine(Options(fence_settle=0.0, rule_fences=True, kubernetes_version=version))
-    taints = {}
     for raw in objects:
         engine.observe(Applied(raw), offline.EPOCH)
-        if raw["kind"] == "Node":
-            taints[raw["metadata"]["name"]] = len(raw["spec"].get("taints") or ())
     snapshot.settle(engine)
-    classes, published = engine.published()
-    pools = tuple(pool for pool in published if pool.driver == driver and pool.usable and pool.extractors)
-    if not pools:
-        hint = f"run 'sharing-affinity doctor --driver {driver}'"
-        raise CommandError(f"driver {driver} has no devices with sharing affinity; {hint}", FINDINGS)
-    matching = FencedClasses().find(classes, pools)
-    chosen = [found for found in classes if found.meta.name in matching & {device_class or found.meta.name}]
-    if len(chosen) != 1:
-        known = ", ".join(sorted(matching)) or "none"
-        raise CommandError(f"set --device-class to a DeviceClass with devices of driver {driver}: {known}")
-    pair = _different(configs, chosen[0].configs, driver, pools[0].extractors)
-    tables = engine.lock_table(pool.id for pool in pools)
-    used = {
-        (t.driver, t.pool, device.device): t.node for t in tables for device in t.devices if device.holders
-    }
-    problem = f"every node with devices of driver {driver} has pods that use them; drain one"
-    near = {pool.node_name for pool in pools}
-    free = (taints.keys() if "" in near else near) - set(used.values())
-    for node in sorted(free, key=lambda name: (taints.get(name, 0), name)):
-        test = Plan(driver, chosen[0].meta.name, node, pair)
-        for raw in (test.claim("test", 0), test.pod("test", "")):
-            metadata = {"name": "test", "namespace": f"verify-{node}", "uid": str(uuid.uuid4())}
-            engine.observe(Applied({**raw, "metadata": metadata}), offline.EPOCH)
-        decision = offline.decide(engine, (f"verify-{node}", "test"))
-        if isinstance(decision, Placed):
-            devices = {
-                (r.driver, r.pool, r.device) for write in decision.writes for r in write.record.results
-            }
-            if used.keys().isdisjoint(devices):
-                return test
-            continue
-        problem = f"node {node} cannot run the test: {decision.message}"
-    raise CommandError(problem, FINDINGS)
+    choices = Choices(engine, driver)
+    found = choices.find([as_sample(config) for config in configs], device_class or "")
+    for choice in islice(found, REHEARSALS):
+        if isinstance(test := _rehearsed(engine, driver, choice), Plan):
+            return test
+        choices.note(Obstacle.REHEARSAL, f"node {choice.node} cannot run the test: {test}")
+    raise choices.refusal
 
 
-def _different(
-    configs: Sequence[Any], of_class: Sequence[DeviceConfig], driver: str, extractors: Sequence[Any]
-) -> tuple[Any, Any]:
-    """The first two configurations that the driver's extractors tell apart."""
-    by_keys: dict[Any, Any] = {}
-    problems = []
-    for number, parameters in enumerate(configs, 1):
-        scope = (*of_class, DeviceConfig(FROM_CLAIM, (), driver, json.dumps(parameters)))
-        match extract(extractors, in_scope_configs(scope, driver, "all"), CelEvaluator()):
-            case Extracted(keys):
-                by_keys.setdefault(keys, parameters)
-            case Unsatisfied(missing):
-                problems.append(f"configuration {number}: no value for {', '.join(missing)}")
-            case error:
-                problems.append(f"configuration {number}: {error.message}")
-    if len(by_keys) < 2:
-        named = ", ".join(extractor.name for extractor in extractors)
-        given = "all have the same" if by_keys else f"none has one for driver {driver}"
-        problems.insert(0, f"give two configurations with different values for {named}: {given}")
-        raise CommandError("\n".join(problems))
-    first, second, *_ = by_keys.values()
-    return first, second
+def _rehearsed(engine: Engine, driver: str, choice: Choice) -> Plan | str:
+    """Play the test in the engine. Returns its plan, or the reason why it would fail."""
+    # Of overlapping partitions, only some fit together.
+    for count in range(min(choice.devices, names.MAX_RESULTS_PER_CLAIM), 0, -1):
+        test = _plan_of(driver, choice, count)
+        with _pending(engine, test, 0) as first:
+            if not isinstance(first, Placed):
+                problem = first.message
+                continue
+            with _pending(engine, test, 0) as second:
+                if not isinstance(second, Placed):
+                    return f"a second pod would wait: {second.message}"
+                if first.victims or second.victims:
+                    return "its pods would preempt others"
+            with _pending(engine, test, 1) as other:
+                apart = not isinstance(other, Placed)
+        with _pending(engine, test, 1) as alone:
+            if not isinstance(alone, Placed):
+                problem = alone.message
+                continue
+        allocation = first.writes[0].allocation
+        if apart and common(alone.writes[0].allocation, allocation):
+            return replace(test, allocation=allocation)
+        return (
+            f"no attribute tells {choice.devices} of its devices apart, and one claim can take only "
+            f"{count} of them, so a pod with other settings would get the rest"
+        )
+    return problem
 
 
-def conflicting(allocation: Mapping[str, Any], parameters: Any) -> JSON:
+def _plan_of(driver: str, choice: Choice, count: int) -> Plan:
+    first, second = (
+        {
+            "deviceClassName": sample.device_class,
+            "count": count,
+            "selectors": [{"cel": {"expression": text}} for text in (choice.selector, *sample.selectors)],
+            "tolerations": [toleration.as_json() for toleration in sample.tolerations],
+            "capacity": {"requests": {name: str(amount) for name, amount in amounts.items()}},
+        }
+        for sample, amounts in zip(choice.pair, choice.amounts, strict=True)
+    )
+    a, b = (sample.configs[0] if len(sample.configs) == 1 else sample for sample in choice.pair)
+    return Plan(driver, choice.pair[0].device_class, choice.node, (a, b), (first, second))
+
+
+@contextmanager
+def _pending(engine: Engine, test: Plan, config: int) -> Iterator[Decision]:
+    """Decide on a new pod of the test. It holds its devices until the block ends."""
+    name = str(uuid.uuid4())
+    objects = (test.claim(name, config), test.pod(name, ""))
+    for raw in objects:
+        metadata = {"name": name, "namespace": names.VERIFY, "uid": f"{raw['kind']}-{name}"}
+        engine.observe(Applied({**raw, "metadata": metadata}), offline.EPOCH)
+    decision = offline.decide(engine, (names.VERIFY, name))
+    if isinstance(decision, Placed):
+        engine.assume(decision)
+    yield decision
+    for kind in ("Pod", "ResourceClaim"):
+        engine.observe(Gone(kind, names.VERIFY, name, f"{kind}-{name}"), offline.EPOCH)
+
+
+def conflicting(allocation: Mapping[str, Any], *parameters: Any) -> JSON:
     """The same devices for a claim with other parameters.
 
     Its timestamp is older than every taint. Otherwise the operator would conclude that a scheduler ignores
@@ -179,9 +197,9 @@ def conflicting(allocation: Mapping[str, Any], parameters: Any) -> JSON:
     """
     devices = allocation["devices"]
     results = [{**result, "shareID": str(uuid.uuid4())} for result in devices["results"]]
-    of_class = [entry for entry in devices["config"] if entry["source"] != FROM_CLAIM]
-    opaque = {"driver": results[0]["driver"], "parameters": parameters}
-    config = [*of_class, {"source": FROM_CLAIM, "opaque": opaque}]
+    of_class = [entry for entry in devices.get("config") or () if entry["source"] != FROM_CLAIM]
+    opaques = [{"driver": results[0]["driver"], "parameters": one} for one in parameters]
+    config = [*of_class, *({"source": FROM_CLAIM, "opaque": opaque} for opaque in opaques)]
     timestamp = "1970-01-01T00:00:00Z"
     return {**allocation, "devices": {"results": results, "config": config}, "allocationTimestamp": timestamp}
 
@@ -193,6 +211,12 @@ def used_by_others(claims: Iterable[JSON], namespace: str, allocation: Mapping[s
     return not used.isdisjoint(_devices(allocation))
 
 
-def _devices(allocation: Mapping[str, Any]) -> list[tuple[str, str, str]]:
+def common(allocation: Mapping[str, Any], other: Mapping[str, Any]) -> list[JSON]:
+    """The results of an allocation whose devices are in the other one as well."""
+    results = (allocation.get("devices") or {}).get("results") or ()
+    return [r for r, device in zip(results, _devices(allocation), strict=True) if device in _devices(other)]
+
+
+def _devices(allocation: Mapping[str, Any]) -> list[DeviceId]:
     results = (allocation.get("devices") or {}).get("results") or ()
     return [(result["driver"], result["pool"], result["device"]) for result in results]

@@ -1,0 +1,72 @@
+"""What has happened to a pod of ``sharing-affinity verify``, by the pod, its claim and its Events."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from sharing_affinity.api.reasons import POD_CONDITION_REASONS, Reason
+
+JSON = Mapping[str, Any]
+
+_NOT_PREPARED: Final = "FailedPrepareDynamicResources"
+_ANSWER: Final = re.compile(
+    r"NodePrepareResources(?: failed for ResourceClaim \S+"
+    r"|: rpc error: code = (?!Unavailable|DeadlineExceeded|Canceled)\w+ desc =):? (.*)",
+    re.DOTALL,
+)
+"""The driver's own words. The kubelet has the same Event for a driver that it cannot reach."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """``waits``: the operator found no device. ``refusals``: how often the driver gave an error, and
+    ``answer`` is the last one."""
+
+    message: str
+    allocation: JSON = field(default_factory=dict)
+    ended: bool = False
+    waits: bool = False
+    prepared: bool = False
+    refusals: int = 0
+    answer: str = ""
+
+
+def of(pod: JSON | None, claim: JSON | None, events: Iterable[JSON]) -> Outcome:
+    """Judge a pod. ``events`` may be those of the whole namespace."""
+    status = pod["status"] if pod else {}
+    if not pod or "deletionTimestamp" in pod["metadata"] or status.get("phase") in ("Failed", "Succeeded"):
+        return Outcome(f"it has ended: {status.get('message') or 'something deleted it'}", ended=True)
+    own = [event for event in events if event["regarding"].get("name") == pod["metadata"]["name"]]
+    notes = {event["reason"]: event.get("note", "") for event in own}
+    conditions = {entry["type"]: entry for entry in status.get("conditions") or ()}
+    scheduled = conditions.get("PodScheduled", {}).get("message")
+    allocation = ((claim or {}).get("status") or {}).get("allocation")
+    if not allocation:
+        said = next((notes[reason] for reason in POD_CONDITION_REASONS if reason in notes), scheduled)
+        return Outcome(said or "the operator has not allocated its claim", waits=Reason.NO_NODE in notes)
+    # The kubelet prepares claims before it pulls the image, so the image does not matter.
+    if conditions.get("PodReadyToStartContainers", {}).get("status") == "True" or "Pulling" in notes:
+        return Outcome("it got the devices", allocation, prepared=True)
+    if not pod["spec"].get("nodeName"):
+        awaited = {
+            c for result in allocation["devices"]["results"] for c in result.get("bindingConditions", ())
+        }
+        said = (
+            f"its devices have the binding conditions {', '.join(sorted(awaited))}" if awaited else scheduled
+        )
+        return Outcome(f"kube-scheduler has not bound it: {said or 'no reason is given'}", allocation)
+    if sandbox := notes.get("FailedCreatePodSandBox"):
+        return Outcome(sandbox, allocation)
+    failures = (event for event in own if event["reason"] == _NOT_PREPARED)
+    answers = [(found[1], _count(e)) for e in failures if (found := _ANSWER.search(e.get("note", "")))]
+    if not answers:
+        return Outcome(notes.get(_NOT_PREPARED, "the kubelet has not started it"), allocation)
+    answer, refusals = answers[-1][0], sum(count for _, count in answers)
+    return Outcome(f"the driver refuses it: {answer}", allocation, refusals=refusals, answer=answer)
+
+
+def _count(event: JSON) -> int:
+    return int((event.get("series") or {}).get("count") or event.get("deprecatedCount") or 1)

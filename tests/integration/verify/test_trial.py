@@ -1,0 +1,246 @@
+"""`sharing-affinity verify` with the operator and kube-scheduler. A thread plays kubelet and driver."""
+
+import asyncio
+import json
+import threading
+from contextlib import suppress
+
+import pytest
+from harness import gpus
+from harness import objects as o
+from harness.adopted import is_ready
+from harness.operator import SUBNET, command, eventually
+
+from e2e.errors import ApiError
+from sharing_affinity.checks.verify import planning, trial
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.command_client import CommandClient
+from sharing_affinity.runtime.kube.kinds import ESSENTIAL
+from sharing_affinity.runtime.kube.login import Login
+
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
+FLAGS = ("--fence-settle=0", "--cool-down=1")
+STEPS = ["start", "share", "separate", "take over", "refuse"]
+MERGE = "application/merge-patch+json"
+
+
+class Kubelet(threading.Thread):
+    """Starts and ends the pods of a node. ``instead`` has, by the name of a pod, what to do in place of its
+    start. It is called once."""
+
+    def __init__(self, cluster, node):
+        super().__init__(daemon=True)
+        self.cluster, self.node = cluster, node
+        self.instead = {}
+        self.ended = threading.Event()
+
+    def run(self):
+        seen = set()
+        while not self.ended.wait(0.2):
+            pods = self.cluster.request("GET", f"/api/v1/pods?fieldSelector=spec.nodeName={self.node}")
+            for pod in pods["items"]:
+                meta = pod["metadata"]
+                if "deletionTimestamp" in meta:
+                    self.remove(meta)
+                elif meta["uid"] not in seen:
+                    seen.add(meta["uid"])
+                    self.instead.get(meta["name"], self.prepare)(meta)
+
+    def path(self, pod):
+        return f"/api/v1/namespaces/{pod['namespace']}/pods/{pod['name']}"
+
+    def remove(self, pod):
+        with suppress(ApiError):
+            self.cluster.request("DELETE", self.path(pod), {"gracePeriodSeconds": 0})
+
+    def prepare(self, pod):
+        status = {"conditions": [{"type": "PodReadyToStartContainers", "status": "True"}]}
+        self.cluster.request("PATCH", f"{self.path(pod)}/status", {"status": status}, content_type=MERGE)
+
+    def refuse(self, pod):
+        event = {
+            "metadata": {"generateName": "refused-"},
+            "involvedObject": {
+                "kind": "Pod",
+                **{field: pod[field] for field in ("namespace", "name", "uid")},
+            },
+            "reason": "FailedPrepareDynamicResources",
+            "message": f"NodePrepareResources failed for ResourceClaim {pod['name']}: in use",
+        }
+        self.cluster.request("POST", f"/api/v1/namespaces/{pod['namespace']}/events", event)
+
+
+@pytest.fixture
+def kubelet(site):
+    played = Kubelet(site.cluster, site.node("n1"))
+    played.start()
+    yield played
+    played.ended.set()
+    played.join()
+
+
+def adopt(site, node, devices, counters=()):
+    for raw in gpus.slices(devices, counters, node, site.driver):
+        body = {"metadata": {"name": raw["metadata"]["name"]}, "spec": raw["spec"]}
+        site.create_cluster("/apis/resource.k8s.io/v1/resourceslices", body)
+    site.declare(SUBNET)
+    eventually("the driver to be ready", lambda: is_ready(site))
+
+
+def verify(site, folder, *flags, **request):
+    """Run the command with two claims. Returns its exit code, its answer and its progress."""
+    requests = [o.request(device_class=site.device_class, **request)]
+    claims = [o.claim(s, requests=requests, configs=site.claim_spec(s)["devices"]["config"]) for s in "ab"]
+    (folder / "claims.json").write_text("\n".join(map(json.dumps, claims)))
+    argv = ("--driver", site.driver, "-f", str(folder / "claims.json"), "--image=none", "-o", "json", *flags)
+    done = command(site.cluster.kubeconfig, "verify", *argv)
+    assert done.stdout, done.stderr
+    return done.returncode, json.loads(done.stdout), done.stderr
+
+
+def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path):
+    adopt(site, kubelet.node, gpus.by_memory(2))
+    kubelet.instead["forced"] = kubelet.refuse
+
+    code, answer, progress = verify(site, tmp_path, "--yes", capacity={"requests": {"memory": "10Gi"}})
+
+    assert [(f["check"], f["verdict"]) for f in answer["findings"]] == [(s, "ok") for s in STEPS], answer
+    assert code == 0
+    assert "memory=10Gi" in progress
+
+
+def test_a_pod_that_ends_is_no_fault_and_no_success(site, kubelet, tmp_path):
+    site.publish(kubelet.node)
+    kubelet.instead["first"] = kubelet.remove
+
+    code, answer, _ = verify(site, tmp_path)
+
+    (finding,) = answer["findings"]
+    assert (code, answer["healthy"], finding["verdict"]) == (1, False, "unknown")
+    assert "has ended" in finding["found"]
+
+
+def play(site, force=False, kind=trial.Trial):
+    """The last finding of the steps alone, in the site's namespace: to delete one takes several seconds."""
+
+    async def run():
+        configs = [site.claim_spec(subnet)["devices"]["config"][0]["opaque"]["parameters"] for subnet in "ab"]
+        async with CommandClient(Login(str(site.cluster.kubeconfig), None)) as client:
+            plan = planning.plan(await snapshot.read(client, ESSENTIAL), site.driver, configs, None)
+            return await kind(client, plan, "none", site.namespace).run(force)
+
+    *before, last = asyncio.run(run())
+    assert {finding.verdict for finding in before} <= {"ok"}
+    return last.check, last.verdict, last.found
+
+
+def test_forty_partitions_that_overlap(site, kubelet):
+    counters, devices = gpus.partitioned(8)
+    adopt(site, kubelet.node, devices, counters)
+    assert play(site) == ("refuse", "unknown", "not tested: does the driver refuse other settings?")
+
+
+def retrying(site, *answers):
+    """A trial whose kubelet asks again whenever a refusal was seen. The last answer stays."""
+    left = list(answers)
+
+    class Retried(trial.Trial):
+        async def _outcome(self, name):
+            seen = await super()._outcome(name)
+            if seen.refusals:
+                answer = left.pop(0) if len(left) > 1 else left[0]
+                answer(site.cluster.request("GET", site.path("pod", name))["metadata"])
+            return seen
+
+    return Retried
+
+
+def test_a_driver_that_keeps_refusing_equal_settings_is_wrong(site, kubelet, monkeypatch):
+    monkeypatch.setattr(trial, "RECOVERY", 0)
+    site.publish(kubelet.node)
+    kubelet.instead["second"] = kubelet.refuse
+    found = play(site, kind=retrying(site, kubelet.refuse))
+    assert found == ("share", "wrong", "pod second: the driver refuses it: in use")
+
+
+def test_a_driver_may_refuse_settings_that_it_has_never_accepted(site, kubelet, monkeypatch):
+    monkeypatch.setattr(trial, "RECOVERY", 0)
+    site.publish(kubelet.node)
+    kubelet.instead["other"] = kubelet.refuse
+    found = play(site, kind=retrying(site, kubelet.refuse))
+    assert found == ("take over", "unknown", "pod other: the driver refuses it: in use")
+
+
+def test_refusals_that_pass_are_no_fault(site, kubelet):
+    site.publish(kubelet.node)
+    kubelet.instead["second"] = kubelet.refuse
+    assert play(site, kind=retrying(site, kubelet.refuse, kubelet.refuse, kubelet.prepare))[0] == "refuse"
+
+
+def test_other_settings_on_the_device_are_wrong(site, kubelet):
+    site.publish(kubelet.node)
+
+    class Breached(trial.Trial):
+        async def start(self, name, config):
+            if name != "other":
+                return await super().start(name, config)
+            held = site.get_claim("second")["status"]["allocation"]
+            claim = site.add_claim(name, self.plan.claim(name, config)["spec"])
+            claim["status"] = {"allocation": planning.conflicting(held, *self.plan.parameters(config))}
+            site.cluster.request("PUT", site.path("claim", name, "status"), claim)
+            return site.pod(name)
+
+    assert play(site, kind=Breached)[:2] == ("separate", "wrong")
+
+
+def test_a_rival_takes_the_device(site, kubelet, namespace):
+    """It has the settings of the first pods, and stays when they end."""
+    site.publish(kubelet.node, ["eth1"])
+    default = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
+
+    def join(pod):
+        site.create_cluster(default, {"metadata": {"name": namespace}, "spec": site.claim_spec("a")})
+        spec = {**o.pod(namespace)["spec"], "terminationGracePeriodSeconds": 0}
+        site.create_cluster(
+            "/api/v1/namespaces/default/pods", {"metadata": {"name": namespace}, "spec": spec}
+        )
+        eventually("the rival", lambda: site.cluster.request("GET", f"{default}/{namespace}")["status"])
+        kubelet.prepare(pod)
+
+    kubelet.instead["second"] = join
+    assert play(site) == ("take over", "unknown", "pod other: somebody else's pod uses the devices")
+
+
+def test_a_pod_gets_another_device_when_the_driver_publishes_one(site, kubelet):
+    site.publish(kubelet.node, ["eth1"])
+
+    def publish(pod):
+        site.publish(kubelet.node, ["eth1", "eth2"])
+        site.run("proof", "c")
+        site.until_bound("proof")
+        site.cluster.request("DELETE", site.path("pod", "proof"))
+        eventually("eth2 to be free", lambda: not site.allocation("proof"))
+        kubelet.prepare(pod)
+
+    kubelet.instead["second"] = publish
+    assert play(site) == ("separate", "unknown", "pod other: it got other devices")
+
+
+def test_the_forced_pod_finds_the_device_free(site, kubelet):
+    site.publish(kubelet.node)
+
+    def evict_and_prepare(pod):
+        kubelet.remove({**pod, "name": "other"})
+        kubelet.prepare(pod)
+
+    kubelet.instead["forced"] = evict_and_prepare
+    assert play(site, force=True) == ("refuse", "unknown", "pod forced: pod other has ended")
+
+
+def test_admission_refuses_the_pods(site, kubelet):
+    site.publish(kubelet.node)
+    policy = {"metadata": {"name": "none"}, "spec": {"limits": [{"type": "Pod", "min": {"cpu": "1"}}]}}
+    site.cluster.request("POST", f"/api/v1/namespaces/{site.namespace}/limitranges", policy)
+    check, verdict, found = play(site)
+    assert (check, verdict) == ("start", "unknown")
+    assert "minimum cpu usage per Pod" in found
