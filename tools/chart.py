@@ -43,6 +43,7 @@ COMPONENTS = {
     "manifests/webhook": ".Values.webhook.enabled",
     "manifests/monitoring": ".Values.monitoring.enabled",
     "manifests/components/autoscaling": "(.Values.autoscaling).enabled",
+    "manifests/components/extended-resources": "(.Values.extendedResources).enabled",
 }
 #: Where pods may be told to run; absent from the manifests.
 PLACEMENT = ("nodeSelector", "tolerations", "affinity")

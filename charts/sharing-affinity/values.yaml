@@ -97,6 +97,10 @@ autoscaling:
   # The image of the pause pods, with tag or digest. Empty: registry.k8s.io/pause:3.10.
   image: ""
 
+extendedResources:
+  # Turn the extended resources of labelled DeviceClasses, such as nvidia.com/gpu, into claims. This lets the operator create their templates.
+  enabled: false
+
 networkPolicy:
   enabled: true
   # TCP ports that the pods may connect to. `kubectl get endpointslice kubernetes -n default` shows the API server's.

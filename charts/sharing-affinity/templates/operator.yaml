@@ -184,6 +184,13 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - ''
+  resources:
+  - resourcequotas
+  - limitranges
+  verbs:
+  - list
+- apiGroups:
   - node.k8s.io
   resources:
   - runtimeclasses

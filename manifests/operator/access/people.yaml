@@ -75,6 +75,10 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses, csinodes, csidrivers, csistoragecapacities, volumeattachments]
     verbs: [list]
+  # Which of them would stop counting an extended resource that is converted.
+  - apiGroups: [""]
+    resources: [resourcequotas, limitranges]
+    verbs: [list]
   # For `simulate --cluster`.
   - apiGroups: [node.k8s.io]
     resources: [runtimeclasses]

@@ -68,7 +68,8 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [sharingaffinityslices.sharingaffinity.dev]
     verbs: [get]
-  # Templates that the fence affects are named before it is made.
+  # Templates that the fence affects are named before it is made. The right to write those of extended resources comes
+  # with manifests/components/extended-resources.
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaimtemplates]
     verbs: [list]

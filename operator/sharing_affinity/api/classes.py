@@ -10,6 +10,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sharing_affinity.api import names
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
 
@@ -44,6 +45,10 @@ class DeviceClass:
     configs: tuple[DeviceConfig, ...]
     extended_resource: str
     unsupported: tuple[str, ...] = ()
+    converts: bool = False
+    """Whether the class has the label that turns its extended resources into claims."""
+    extended_request: str = "{}"
+    """The JSON of extendedResourceRequest."""
 
 
 def read_selectors(reader: Reader, unsupported: list[str]) -> tuple[str, ...]:
@@ -88,7 +93,7 @@ def parse_class(raw: object) -> DeviceClass:
     """A DeviceClass v1. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, "DeviceClass")
     spec = root.obj("spec")
-    # extendedResourceRequest concerns only the claims that kube-scheduler makes for extended resources.
+    labels = root.obj("metadata").obj("labels").data
     known = ("selectors", "config", "extendedResourceName", "extendedResourceRequest", "suitableNodes")
     unsupported = list(spec.unknown(*known))
     return DeviceClass(
@@ -97,4 +102,6 @@ def parse_class(raw: object) -> DeviceClass:
         configs=read_configs(spec, FROM_CLASS, unsupported),
         extended_resource=spec.text("extendedResourceName"),
         unsupported=tuple(unsupported),
+        converts=labels.get(names.EXTENDED_RESOURCES_LABEL) == "convert",
+        extended_request=json.dumps(spec.obj("extendedResourceRequest").data, default=str),
     )

@@ -68,3 +68,7 @@ STRATEGY_LABEL: Final = f"{GROUP}/strategy"
 """On claims and their templates: whether a claim may lock a clean device."""
 CAN_SET_LOCK: Final = "CanSetLock"
 NEVER_SET_LOCK: Final = "NeverSetLock"
+
+EXTENDED_RESOURCES_LABEL: Final = f"{GROUP}/extended-resources"
+"""With "convert" on a DeviceClass, its extended resources become claims. Pods and namespaces opt out with
+"keep"."""

@@ -71,6 +71,8 @@ class NoticeReason(StrEnum):
     """On a pod: its victims could not be evicted in time."""
     REOPENED = "DeviceReopened"
     """On a pod: the holders of its closed device do not leave."""
+    TEMPLATE_NOT_CREATED = "TemplateNotCreated"
+    """On a pod: the template of its converted extended resource is missing."""
 
 
 class PlanReason(StrEnum):
@@ -167,6 +169,7 @@ EVENT_REASONS: Final = (
     NoticeReason.EVICTED,
     NoticeReason.EVICTION_REFUSED,
     NoticeReason.REOPENED,
+    NoticeReason.TEMPLATE_NOT_CREATED,
     GroupReason.REQUESTED,
     GroupReason.PAUSE_BEGUN,
     GroupReason.NODE_NOT_USED,

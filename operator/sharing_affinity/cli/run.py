@@ -102,7 +102,12 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "stop allocating when a watch has been silent this long",
         positive_duration,
     )
-    _duration(add, "--audit-interval", "10m", "time between comparisons of memory with the API server")
+    _duration(
+        add,
+        "--audit-interval",
+        "10m",
+        "time between comparisons of memory with the API server, and between searches for unused templates",
+    )
     add("--strict-audit", action="store_true", help=argparse.SUPPRESS)
 
     group = parser.add_argument_group("decisions")

@@ -35,6 +35,7 @@ from sharing_affinity.runtime import (
     server_version,
 )
 from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.extended_templates import ExtendedTemplates
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, NODE_GROUPS, TAINT_RULES, Kind
@@ -300,6 +301,10 @@ class Replica:
         )
         self._run(drivers.run(), "driver conditions")
         self._run(self.node_groups.run(), "node groups")
+        templates = ExtendedTemplates(
+            self.client, self.controller, self.elector, self.settings.audit_interval
+        )
+        self._run(templates.run(), "templates")
         self._run(mixed_keys.run(self.controller, self.elector, self.metrics), "mixed keys")
         self._run(self._settle_memory(), "memory", ends=True)
         self._run(

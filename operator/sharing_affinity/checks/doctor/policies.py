@@ -21,16 +21,11 @@ from sharing_affinity.manifests import admission
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import JSON, MERGE_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, POLICIES, TAINT_RULES, TEMPLATES, Kind
+from sharing_affinity.runtime.kube.kinds import CLAIMS, POLICIES, TAINT_RULES, TEMPLATES
 
 Json = Mapping[str, Any]
 
-_ADMISSION: Final = (
-    POLICIES,
-    kinds.BINDINGS,
-    Kind("MutatingAdmissionPolicy", POLICIES.group_version, "mutatingadmissionpolicies"),
-    Kind("MutatingAdmissionPolicyBinding", POLICIES.group_version, "mutatingadmissionpolicybindings"),
-)
+_ADMISSION: Final = (POLICIES, kinds.BINDINGS, kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS)
 _PUBLISHED: Final = (kinds.CLASSES, kinds.SLICES, kinds.METADATA, kinds.DRIVERS, TAINT_RULES)
 _NAMESPACES: Final = ("default", "kube-public", "kube-node-lease", "kube-system")
 """Every cluster has them. The dry runs use the first that is not exempt."""

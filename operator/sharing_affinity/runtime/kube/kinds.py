@@ -92,6 +92,12 @@ POLICIES: Final = Kind(
 BINDINGS: Final = Kind(
     "ValidatingAdmissionPolicyBinding", POLICIES.group_version, "validatingadmissionpolicybindings"
 )
+MUTATING_POLICIES: Final = Kind(
+    "MutatingAdmissionPolicy", POLICIES.group_version, "mutatingadmissionpolicies"
+)
+MUTATING_BINDINGS: Final = Kind(
+    "MutatingAdmissionPolicyBinding", POLICIES.group_version, "mutatingadmissionpolicybindings"
+)
 CONFIG_MAPS: Final = Kind("ConfigMap", "v1", "configmaps", namespaced=True)
 EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
 NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")

@@ -1,0 +1,193 @@
+"""Keeps the ResourceClaimTemplates of pods whose extended resources were converted.
+
+The leader creates a template when a pod without a node names it, and replaces it when its DeviceClass asks
+for something else. A template stays while any pod names it, so that the next replica gets its claim without
+the operator. It is deleted when two sweeps in a row find no such pod. If a pod arrives just then, it only
+waits for the new template.
+
+All of this follows from the pods, so a new leader needs nothing from the last one. A template that somebody
+else has made is used as it is.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+import structlog
+
+from sharing_affinity.api import DeviceClass, Pod, extended_resources, names
+from sharing_affinity.api.extended_resources import MANAGED_BY, TURN_ON, shape_of
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import Engine, Notice
+from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import TEMPLATES
+from sharing_affinity.runtime.leader.take_over import Lead
+
+Key = tuple[str, str]
+"""Namespace and name of a template."""
+
+INTERVAL: Final = 0.25
+IDLE_INTERVAL: Final = 2.0
+"""Seconds between two looks at the pods, if a class has the label and if none has."""
+RETRY: Final = 5.0
+"""Seconds until a template is tried again, and until the templates are listed again while a claim lacks."""
+BATCH: Final = 10
+"""Maximum number of templates that are written at once."""
+TIMEOUT: Final = 8.0
+"""Maximum seconds of a write. A webhook that hangs in one namespace delays the others this long."""
+
+log = structlog.get_logger("extended-resources")
+
+
+class ExtendedTemplates:
+    """See the module. ``sweep`` is the number of seconds between two searches for unused templates."""
+
+    def __init__(self, client: Client, controller: Controller, lead: Lead, sweep: float) -> None:
+        self._client, self._controller, self._lead, self._sweep = client, controller, lead, sweep
+        self._classes: dict[str, DeviceClass] = {}
+        self._stored: dict[Key, dict[str, Any]] = {}
+        """The operator's templates, and those of others that a pod has named since the last list."""
+        self._listed_at = self._swept_at = -math.inf
+        self._unused: set[Key] = set()
+        """What the last sweep has found."""
+        self._surplus: set[Key] = set()
+        """What the last two sweeps have found."""
+        self._tried_at: dict[Key, float] = {}
+        self._problem = ""
+
+    async def run(self) -> None:
+        """Keep the templates until cancelled."""
+        while True:
+            await asyncio.sleep(INTERVAL if self._classes else IDLE_INTERVAL)
+            if not self._lead.leading or self._controller.blind():
+                self._listed_at, self._unused, self._surplus = -math.inf, set(), set()
+                continue
+            try:
+                await self._turn()
+            except (ApiError, NoAnswerError) as error:
+                self._warn("cannot list templates", error)
+                await asyncio.sleep(RETRY)
+
+    async def _turn(self) -> None:
+        published, pods = await self._controller.ask(_seen)
+        classes, now = extended_resources.converting(published), time.monotonic()
+        waiting = _by_template(pod for pod in pods if pod.claims and not pod.node_name)
+        lacking = any(_lacks_claim(pod, key) for key, named in waiting.items() for pod in named)
+        sweeps = now - self._swept_at >= self._sweep
+        is_stale = self._listed_at < 0 or (lacking and now - self._listed_at >= RETRY)
+        if classes != self._classes:
+            self._tried_at.clear()
+        if is_stale or classes != self._classes or (sweeps and (classes or self._stored)):
+            await self._list()
+            self._classes, self._listed_at = classes, now
+        if sweeps:
+            unused = self._stored.keys() - _by_template(pods).keys()
+            self._swept_at, self._unused, self._surplus = now, unused, unused & self._unused
+        self._unused -= waiting.keys()
+        self._surplus -= waiting.keys()
+        due = [*(waiting.keys() - self._stored.keys()), *self._outdated(), *self._surplus]
+        self._tried_at = {key: self._tried_at.get(key, -math.inf) for key in due}
+        # Templates that keep failing come after new ones.
+        ready = sorted(
+            (key for key, at in self._tried_at.items() if now - at >= RETRY), key=self._tried_at.__getitem__
+        )
+        self._tried_at |= dict.fromkeys(ready[:BATCH], now)
+        await asyncio.gather(*(self._settle(key, waiting.get(key, ())) for key in ready[:BATCH]))
+
+    async def _list(self) -> None:
+        params = {"labelSelector": "=".join(MANAGED_BY)}
+        listed = (await self._client.request("GET", TEMPLATES.path, params=params))["items"]
+        own = filter(extended_resources.is_own, listed)
+        self._stored = {(raw["metadata"]["namespace"], raw["metadata"]["name"]): raw for raw in own}
+
+    def _outdated(self) -> list[Key]:
+        return [
+            key
+            for key, raw in self._stored.items()
+            if extended_resources.is_own(raw)
+            and (wanted := extended_resources.template_named(*key, self._classes))
+            and not extended_resources.asks_for_the_same(raw, wanted)
+        ]
+
+    async def _settle(self, key: Key, pods: Iterable[Pod]) -> None:
+        """Create, replace or delete one template. The ``pods`` hear of a failure."""
+        try:
+            if key in self._stored:
+                await self._delete(key)
+            if key in self._surplus:
+                self._surplus.discard(key)
+                return
+            problem = await self._create(key)
+        except (ApiError, NoAnswerError) as error:
+            self._warn("cannot write a template", error)
+            has_no_right = "cannot get resource" in str(error) or "cannot create resource" in str(error)
+            problem = f"the operator may not create it; {TURN_ON}" if has_no_right else f"{error}"
+        if problem:
+            message = f"ResourceClaimTemplate {key[1]} for an extended resource is missing: {problem}."
+            self._controller.tell(
+                Notice(NoticeReason.TEMPLATE_NOT_CREATED, "Pod", *pod.key, message, pod.meta.uid)
+                for pod in pods
+                if _lacks_claim(pod, key)
+            )
+
+    async def _create(self, key: Key) -> str:
+        """Returns why the template is not wanted, or an empty text. Raises `ApiError`, `NoAnswerError`."""
+        path = TEMPLATES.item(*key)
+        # A create that ends in a conflict would still count against a quota for a while.
+        if (stored := await snapshot.get(self._client, path)) is None:
+            if (wanted := extended_resources.template_named(*key, self._classes)) is None:
+                return _why_unwanted(key[1], self._classes)
+            path = replace(TEMPLATES, within=key[0]).path
+            stored = await self._client.request("POST", path, body=wanted, within=TIMEOUT)
+            log.info("template created", template="/".join(key))
+        self._stored[key] = stored
+        return ""
+
+    async def _delete(self, key: Key) -> None:
+        body = {"preconditions": {"uid": self._stored[key]["metadata"]["uid"]}}
+        try:
+            await self._client.request("DELETE", TEMPLATES.item(*key), body=body, within=TIMEOUT)
+            log.info("template deleted", template="/".join(key))
+        except ApiError as error:
+            if error.status not in (404, 409):
+                raise
+        del self._stored[key]
+
+    def _warn(self, what: str, error: Exception) -> None:
+        say = log.debug if str(error) == self._problem else log.warning
+        say(what, problem=str(error))
+        self._problem = str(error)
+
+
+def _seen(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
+    return engine.published()[0], engine.inventory().pods
+
+
+def _by_template(pods: Iterable[Pod]) -> dict[Key, list[Pod]]:
+    found: dict[Key, list[Pod]] = defaultdict(list)
+    for pod in pods:
+        for entry in pod.claims:
+            if shape_of(entry.template) and not pod.meta.deleting:
+                found[pod.meta.namespace, entry.template].append(pod)
+    return found
+
+
+def _lacks_claim(pod: Pod, key: Key) -> bool:
+    return any(entry.template == key[1] and not entry.claim for entry in pod.claims)
+
+
+def _why_unwanted(template: str, classes: Mapping[str, DeviceClass]) -> str:
+    name = template.partition(".")[2]
+    if name in classes:
+        return f"a claim has at most {names.MAX_RESULTS_PER_CLAIM} devices"
+    label = f"{names.EXTENDED_RESOURCES_LABEL}=convert"
+    return f"no DeviceClass {name} has the label {label}; restore the label, or recreate the pod"

@@ -1,0 +1,244 @@
+"""The policy that turns extended resources into claims, against kube-scheduler and our own prediction."""
+
+import json
+from collections import Counter
+
+import pytest
+from harness import extended as x
+from harness.extended import Resource, container, dry_run, pod, templates_of
+from harness.operator import eventually
+
+from e2e.errors import ApiError, ClusterError
+from sharing_affinity.api import parse_class
+from sharing_affinity.api.extended_resources import implicit_name, shape_of, template_named
+from sharing_affinity.api.placeholders import ROLE_LABEL
+from sharing_affinity.api.reader import Reader
+from sharing_affinity.manifests.extended_resources import converted
+
+
+@pytest.fixture
+def nic(conversion, site):
+    return Resource(site)
+
+
+def containers(spec):
+    return [*spec.get("initContainers", ()), *spec["containers"]]
+
+
+def predicted(body, *resources):
+    spec = body["spec"]
+    for resource in resources:
+        spec = converted(Reader(spec, "spec", ("Pod", "", "")), parse_class(resource.stored()))
+    return spec
+
+
+def essence(spec):
+    """What containers keep and get. The API server takes classes in any order, so entries have no names."""
+    entries = {one["name"]: one["resourceClaimTemplateName"] for one in spec.get("resourceClaims", ())}
+    return Counter(entries.values()), [
+        (
+            one["resources"].get("limits", {}),
+            one["resources"].get("limits", {}) | one["resources"].get("requests", {}),
+            sorted((entries[c["name"]], c.get("request")) for c in one["resources"].get("claims", ())),
+        )
+        for one in containers(spec)
+    ]
+
+
+def by_template(spec, resources):
+    """Each request of a converted pod, with the containers that use it."""
+    classes = {one.device_class: parse_class(one.stored()) for one in resources}
+    return Counter(
+        (json.dumps(request["exactly"], sort_keys=True), frozenset(
+            one["name"] for one in containers(spec)
+            if {"name": entry["name"], "request": request["name"]} in one["resources"].get("claims", ())
+        ))
+        for entry in spec["resourceClaims"]
+        for request in template_named("", entry["resourceClaimTemplateName"], classes)["spec"]["spec"]["devices"]["requests"]
+    )  # fmt: skip
+
+
+def by_scheduler(site, name):
+    status = eventually("a claim", lambda: site.get_pod(name)["status"]["extendedResourceClaimStatus"])
+    return Counter(
+        (json.dumps(request["exactly"], sort_keys=True), frozenset(
+            one["containerName"] for one in status["requestMappings"] if one["requestName"] == request["name"]
+        ))
+        for request in site.get_claim(status["resourceClaimName"])["spec"]["devices"]["requests"]
+    )  # fmt: skip
+
+
+def compare(site, seeds, **class_spec):
+    node = site.node("n1", allocatable={"pods": "1000"})
+    site.publish(node, [f"eth{n}" for n in range(4)], slots=100_000, extractors=None, fenced=False)
+    first, second = Resource(site, "first", **class_spec), Resource(site, "second")
+    bodies = [
+        x.random_pod(seed, [first.name, implicit_name(first.device_class), second.name]) for seed in seeds
+    ]
+    for body in bodies:
+        control = {**body, "metadata": {**body["metadata"], "labels": x.KEEP}}
+        site.cluster.request("POST", site.path("pod"), control)
+    for body in bodies:
+        name = body["metadata"]["name"]
+        spec = dry_run(site.cluster, site.namespace, {**body, "metadata": {"name": "trial"}})["spec"]
+        assert essence(spec) == essence(predicted(body, first, second)), name
+        assert by_template(spec, (first, second)) == by_scheduler(site, name), name
+
+
+@pytest.mark.parametrize("seeds", [range(30), pytest.param(range(30, 330), marks=pytest.mark.long)], ids=len)
+def test_policy_prediction_and_kube_scheduler_agree(conversion, site, seeds):
+    compare(site, seeds)
+
+
+@pytest.mark.parametrize(
+    "fixture", ["control_plane_1_36", pytest.param("control_plane_1_38", marks=pytest.mark.long)]
+)
+def test_they_agree_on_other_versions(request, fixture):
+    with x.site_of(request.getfixturevalue(fixture)) as site, x.turned_on(site.cluster):
+        compare(site, range(10))
+
+
+def test_other_resources_and_claims_of_the_pod_stay(nic, site):
+    main = container({nic.name: 1, "cpu": 2, "example.com/other": 1})
+    main["resources"]["claims"] = [{"name": "extended-0"}]
+    body = pod("p", main, resourceClaims=[{"name": "extended-0", "resourceClaimTemplateName": "own"}])
+    spec = dry_run(site.cluster, site.namespace, body)["spec"]
+    rest = {"cpu": "2", "example.com/other": "1"}
+    claims = [{"name": "extended-0"}, {"name": "extended-1", "request": "request-0"}]
+    # No amount of 0 is left: a kubelet that remembers a device plugin would refuse it.
+    assert spec["containers"][0]["resources"] == {"limits": rest, "requests": rest, "claims": claims}
+    assert essence(spec) == essence(predicted(body, nic))
+
+
+def test_a_claim_has_at_most_32_devices(nic, site):
+    def asking(*amounts):
+        return pod("p", *(container({nic.name: amount}, f"c{n}") for n, amount in enumerate(amounts)))
+
+    for amounts, is_converted in (
+        ([32], True),
+        ([1] * 32, True),
+        ([33], False),
+        ([16, 17], False),
+        ([0], False),
+    ):
+        stored = dry_run(site.cluster, site.namespace, asking(*amounts))
+        assert [shape_of(name).counts for name in templates_of(stored)] == [tuple(amounts)] * is_converted
+        assert essence(stored["spec"]) == essence(predicted(asking(*amounts), nic))
+
+
+def test_a_template_name_has_at_most_253_characters(conversion, site):
+    resource = Resource(site, labelled=False)
+    resource.device_class = f"{site.tag}.".ljust(253 - len("extended-1."), "x")
+    spec = {"extendedResourceName": f"{resource.name}-long"}
+    site.create_cluster(
+        x.CLASSES, {"metadata": {"name": resource.device_class, "labels": x.CONVERT}, "spec": spec}
+    )
+    fitting, longer = (pod("p", container({spec["extendedResourceName"]: amount})) for amount in (1, 10))
+    eventually("the conversion", lambda: templates_of(dry_run(site.cluster, site.namespace, fitting)))
+    assert not templates_of(dry_run(site.cluster, site.namespace, longer))
+    assert ["resourceClaims" in predicted(body, resource) for body in (fitting, longer)] == [True, False]
+
+
+def test_mistakes_are_still_refused(nic, site):
+    implicit = implicit_name(nic.device_class)
+    for resources in (
+        {"requests": {nic.name: "1"}},
+        {"requests": {nic.name: "1"}, "limits": {nic.name: "2"}},
+        {"requests": {implicit: "2"}, "limits": {implicit: "1"}},
+        {"limits": {nic.name: "500m"}},
+        {"limits": {nic.name: "-1"}},
+    ):
+        body = pod("p", {**container({}), "resources": resources})
+        with pytest.raises(ApiError, match="is invalid"):
+            dry_run(site.cluster, site.namespace, body)
+        assert predicted(body, nic) == body["spec"]
+    body = pod("p", {**container({}), "resources": {"requests": {implicit: "2"}}})
+    stored = dry_run(site.cluster, site.namespace, body)
+    assert templates_of(stored) == [nic.template_name(2)]
+    assert essence(stored["spec"]) == essence(predicted(body, nic))
+
+
+def test_pods_that_are_left_alone(nic, site):
+    other = Resource(site, "other", labelled=False)
+    for body in (
+        other.pod("p"),
+        nic.pod("p", labels=x.KEEP),
+        nic.pod("p", labels={ROLE_LABEL: "ask"}),
+        nic.pod("p", nodeName="somewhere"),
+    ):
+        assert not templates_of(dry_run(site.cluster, site.namespace, body))
+    site.cluster.kubectl("label", "namespace", site.namespace, f"{x.LABEL}=keep")
+    eventually(
+        "the namespace to opt out", lambda: not x.converts(site.cluster, nic.device_class, site.namespace)
+    )
+
+
+@pytest.mark.parametrize("flags", [(), ("--server-side",)], ids=["client-side", "server-side"])
+def test_apply_can_be_repeated(conversion, site, flags):
+    nic, other = Resource(site, labelled=False), Resource(site, "other")
+
+    def apply(name, amount=1, **labels):
+        first, second = (
+            container({nic.name: amount, other.name: 1, "cpu": 1}),
+            container({nic.name: 0}, "idle"),
+        )
+        body = pod(name, first, second, labels=labels, initContainers=[container({nic.name: 3}, "init")])
+        site.cluster.kubectl(
+            "apply", *flags, "--namespace", site.namespace, "-f", "-", stdin=json.dumps(body)
+        )
+        return site.get_pod(name)
+
+    old = apply("old")
+    x.label(site.cluster, nic.device_class, site.namespace)
+    new = apply("new")
+    assert templates_of(old) == [other.template_name()]
+    assert sorted(templates_of(new)) == [f"extended-1-2.{nic.device_class}", other.template_name()]
+    for before in (old, new):
+        after = apply(before["metadata"]["name"], tier="gold")
+        assert (after["spec"], after["metadata"]["labels"]) == (before["spec"], {"tier": "gold"})
+        with pytest.raises(ClusterError, match="pod updates may not change fields"):
+            apply(before["metadata"]["name"], 2)
+
+
+def test_a_container_that_a_webhook_adds_is_converted_too(nic, site, tmp_path):
+    sidecar = container({nic.name: 2}, "sidecar", restartPolicy="Always")
+    with x.patching_pods(site, tmp_path, [{"op": "add", "path": "/spec/initContainers", "value": [sidecar]}]):
+
+        def admitted():
+            spec = dry_run(site.cluster, site.namespace, nic.pod("p"))["spec"]
+            return "initContainers" in spec and spec
+
+        spec = eventually("the sidecar", admitted)
+    assert [list(one["resources"]) for one in containers(spec)] == [["claims"], ["claims"]]
+    assert templates_of({"spec": spec}) == [nic.template_name(1), nic.template_name(2)]
+
+
+def limit_range(site, **limit):
+    body = {"metadata": {"name": "limits"}, "spec": {"limits": [{"type": "Container", **limit}]}}
+    site.cluster.request("POST", f"/api/v1/namespaces/{site.namespace}/limitranges", body)
+
+
+def test_the_default_of_a_limit_range_is_converted_once(nic, site):
+    limit_range(site, default={nic.name: "2"})
+    body = pod("p", container({}), container({nic.name: 1}, "second"))
+
+    def defaulted():
+        stored = dry_run(site.cluster, site.namespace, body)
+        return "claims" in stored["spec"]["containers"][0]["resources"] and stored
+
+    stored = eventually("the default", defaulted)
+    assert templates_of(stored) == [f"extended-2-1.{nic.device_class}"]
+    assert all(list(one["resources"]) == ["claims"] for one in containers(stored["spec"]))
+
+
+def test_the_maximum_of_a_limit_range_refuses_converted_pods(nic, site):
+    limit_range(site, max={nic.name: "2"})
+
+    def refusal(**fields):
+        try:
+            dry_run(site.cluster, site.namespace, nic.pod("p", **fields))
+        except ApiError as error:
+            return error.message
+
+    assert "No limit is specified" in eventually("the refusal", refusal)
+    assert refusal(labels=x.KEEP) is None
