@@ -131,6 +131,11 @@ def test_repacking(helm, kubectl, home):
     assert "remove --pod-conditions=false" in run(*command, *values, check=False)
 
 
+def test_extended_resources(helm, kubectl, home):
+    found = rendered(helm, "--set=extendedResources.enabled=true")
+    assert found == kustomized(kubectl, "overlays/extended-resources")
+
+
 def test_autoscaling(helm, kubectl, home):
     assert rendered(helm, "--set=autoscaling.enabled=true") == kustomized(kubectl, "overlays/autoscaling")
     image = "example.com:5000/pause@sha256:" + "a" * 64
@@ -173,7 +178,11 @@ def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
 
 
 def test_another_namespace_reaches_every_reference(helm: str, home: None) -> None:
-    found = rendered(helm, "--set=monitoring.enabled=true,autoscaling.enabled=true", namespace="elsewhere")
+    found = rendered(
+        helm,
+        "--set=monitoring.enabled=true,autoscaling.enabled=true,extendedResources.enabled=true",
+        namespace="elsewhere",
+    )
     definitions = {key for key in found if key[0] == "CustomResourceDefinition"}
     for key, document in found.items():
         if key not in definitions:

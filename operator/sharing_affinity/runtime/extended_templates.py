@@ -61,8 +61,10 @@ class ExtendedTemplates:
         """What the last sweep has found."""
         self._surplus: set[Key] = set()
         """What the last two sweeps have found."""
+        self._outdated: set[Key] = set()
         self._tried_at: dict[Key, float] = {}
-        self._problem = ""
+        self._problems: dict[Key | None, str] = {}
+        """What the log has already: about a template, or about the list."""
 
     async def run(self) -> None:
         """Keep the templates until cancelled."""
@@ -74,7 +76,7 @@ class ExtendedTemplates:
             try:
                 await self._turn()
             except (ApiError, NoAnswerError) as error:
-                self._warn("cannot list templates", error)
+                self._warn(None, "cannot list templates", error)
                 await asyncio.sleep(RETRY)
 
     async def _turn(self) -> None:
@@ -83,54 +85,50 @@ class ExtendedTemplates:
         waiting = _by_template(pod for pod in pods if pod.claims and not pod.node_name)
         lacking = any(_lacks_claim(pod, key) for key, named in waiting.items() for pod in named)
         sweeps = now - self._swept_at >= self._sweep
-        is_stale = self._listed_at < 0 or (lacking and now - self._listed_at >= RETRY)
-        if classes != self._classes:
-            self._tried_at.clear()
-        if is_stale or classes != self._classes or (sweeps and (classes or self._stored)):
-            await self._list()
-            self._classes, self._listed_at = classes, now
+        changed = self._listed_at == -math.inf or classes != self._classes
+        if changed or (sweeps and (classes or self._stored)):
+            await self._list(now)
+            # Not after each list: admission may change every template, so that none ever looks right.
+            self._classes, self._outdated, self._tried_at = classes, _outdated(self._stored, classes), {}
+        elif lacking and now - self._listed_at >= RETRY:
+            await self._list(now)
         if sweeps:
             unused = self._stored.keys() - _by_template(pods).keys()
             self._swept_at, self._unused, self._surplus = now, unused, unused & self._unused
         self._unused -= waiting.keys()
         self._surplus -= waiting.keys()
-        due = [*(waiting.keys() - self._stored.keys()), *self._outdated(), *self._surplus]
-        self._tried_at = {key: self._tried_at.get(key, -math.inf) for key in due}
-        # Templates that keep failing come after new ones.
-        ready = sorted(
-            (key for key, at in self._tried_at.items() if now - at >= RETRY), key=self._tried_at.__getitem__
-        )
-        self._tried_at |= dict.fromkeys(ready[:BATCH], now)
-        await asyncio.gather(*(self._settle(key, waiting.get(key, ())) for key in ready[:BATCH]))
+        batch = self._batch([*(waiting.keys() - self._stored.keys()), *self._outdated, *self._surplus], now)
+        await asyncio.gather(*(self._settle(key, waiting.get(key, ())) for key in batch))
 
-    async def _list(self) -> None:
+    def _batch(self, due: Iterable[Key], now: float) -> list[Key]:
+        """Choose the templates of this turn. Those that keep failing come after new ones."""
+        tried_at = self._tried_at = {key: self._tried_at.get(key, -math.inf) for key in due}
+        self._problems = {key: text for key, text in self._problems.items() if key in tried_at}
+        batch = sorted((key for key, at in tried_at.items() if now - at >= RETRY), key=tried_at.__getitem__)
+        tried_at |= dict.fromkeys(batch[:BATCH], now)
+        return batch[:BATCH]
+
+    async def _list(self, now: float) -> None:
         params = {"labelSelector": "=".join(MANAGED_BY)}
         listed = (await self._client.request("GET", TEMPLATES.path, params=params))["items"]
         own = filter(extended_resources.is_own, listed)
         self._stored = {(raw["metadata"]["namespace"], raw["metadata"]["name"]): raw for raw in own}
-
-    def _outdated(self) -> list[Key]:
-        return [
-            key
-            for key, raw in self._stored.items()
-            if extended_resources.is_own(raw)
-            and (wanted := extended_resources.template_named(*key, self._classes))
-            and not extended_resources.asks_for_the_same(raw, wanted)
-        ]
+        self._listed_at = now
 
     async def _settle(self, key: Key, pods: Iterable[Pod]) -> None:
         """Create, replace or delete one template. The ``pods`` hear of a failure."""
+        is_surplus = key in self._surplus
+        self._surplus.discard(key)  # after a failure, the next sweep is early enough
         try:
             if key in self._stored:
                 await self._delete(key)
-            if key in self._surplus:
-                self._surplus.discard(key)
-                return
-            problem = await self._create(key)
+            self._outdated.discard(key)
+            problem = "" if is_surplus else await self._create(key)
         except (ApiError, NoAnswerError) as error:
-            self._warn("cannot write a template", error)
-            has_no_right = "cannot get resource" in str(error) or "cannot create resource" in str(error)
-            problem = f"the operator may not create it; {TURN_ON}" if has_no_right else f"{error}"
+            self._warn(key, "cannot write a template", error)
+            # Quotas and policies answer with 403 too.
+            has_no_right = f'resource "{TEMPLATES.plural}" in API group' in str(error)
+            problem = f"the operator may not create it; {TURN_ON}" if has_no_right else str(error)
         if problem:
             message = f"ResourceClaimTemplate {key[1]} for an extended resource is missing: {problem}."
             self._controller.tell(
@@ -162,14 +160,23 @@ class ExtendedTemplates:
                 raise
         del self._stored[key]
 
-    def _warn(self, what: str, error: Exception) -> None:
-        say = log.debug if str(error) == self._problem else log.warning
-        say(what, problem=str(error))
-        self._problem = str(error)
+    def _warn(self, key: Key | None, what: str, error: Exception) -> None:
+        if self._problems.get(key) != str(error):
+            self._problems[key] = str(error)
+            log.warning(what, problem=str(error))
 
 
 def _seen(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
     return engine.published()[0], engine.inventory().pods
+
+
+def _outdated(stored: Mapping[Key, dict[str, Any]], classes: Mapping[str, DeviceClass]) -> set[Key]:
+    return {
+        key
+        for key, raw in stored.items()
+        if (wanted := extended_resources.template_named(*key, classes))
+        and not extended_resources.asks_for_the_same(raw, wanted)
+    }
 
 
 def _by_template(pods: Iterable[Pod]) -> dict[Key, list[Pod]]:

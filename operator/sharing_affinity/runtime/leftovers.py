@@ -2,8 +2,9 @@
 
 Nothing here blocks a deletion: the finalizer on allocated claims belongs to Kubernetes. But allocations
 without a pod would hold their devices, outdated conditions would stay on pods, taint rules would keep devices
-from all pods, and placeholders would keep their nodes for ever. `find` lists these objects, and `Remover`
-removes them. Objects of drivers stay, and so does everything that fences an adopted driver.
+from all pods, and placeholders would keep their nodes for ever. Pods whose extended resources are still
+converted would wait for a template. `find` lists these objects, and `Remover` removes them. Objects of
+drivers stay, and so does everything that fences an adopted driver.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from enum import StrEnum
 from random import Random
 from typing import Any
 
-from sharing_affinity.api import marks, names, placeholders, reasons
+from sharing_affinity.api import extended_resources, marks, names, placeholders, reasons
 from sharing_affinity.api.cordons import DeviceName, cordoned_device
 from sharing_affinity.api.policy_parameter import NAME as PARAMETER
 from sharing_affinity.api.record import decode, matches
@@ -36,11 +37,13 @@ from sharing_affinity.runtime.kube.kinds import (
     DRIVERS,
     LEASES,
     METADATA,
+    MUTATING_BINDINGS,
     NODE_GROUPS,
     PODS,
     POOL_VIEWS,
     SLICES,
     TAINT_RULES,
+    TEMPLATES,
     Kind,
 )
 from sharing_affinity.runtime.kube.outcome import Outcome
@@ -52,6 +55,7 @@ from sharing_affinity.runtime.writes.writer import Writer
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 LEASE = "sharing-affinity-operator"
 PREFIX = f"{names.GROUP}/"
+_DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, CONFIG_MAPS, LEASES, PODS, TEMPLATES, MUTATING_BINDINGS)
 
 
 class Action(StrEnum):
@@ -66,6 +70,7 @@ class Action(StrEnum):
     OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
     KEEP = "keep: it fences an adopted driver"
     DISMISS = "delete the placeholder: the autoscaler no longer keeps or adds a node for it"
+    UNBIND = "delete: new pods keep their extended resources"
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +148,10 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     ]
     found += [_leftover(d, Action.CONDITIONS) for d in objects[DRIVERS.kind] if d.get("status")]
     found += [_leftover(pod, Action.DISMISS) for pod in objects["Pod"] if _is_placeholder(pod)]
-    found += [_leftover(g, Action.CONDITIONS) for g in await _node_groups(client) if g.get("status")]
+    found += [
+        _leftover(g, Action.CONDITIONS) for g in await _if_allowed(client, NODE_GROUPS) if g.get("status")
+    ]
+    found += await _of_conversion(client, objects["Pod"])
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
     adopted = sorted(driver["metadata"]["name"] for driver in objects[DRIVERS.kind])
     found += [_rule_leftover(rule, adopted) for rule in objects["DeviceTaintRule"] if _fences(rule)]
@@ -170,9 +178,26 @@ async def _named(client: Client, kind: Kind, namespace: str, name: str) -> list[
     return [] if raw is None else [_leftover({**raw, "kind": kind.kind}, Action.DELETE)]
 
 
-async def _node_groups(client: Client) -> list[dict[str, Any]]:
+async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> list[Leftover]:
+    """The binding of the policy, and the operator's templates that no pod without a node names."""
+    awaited = {
+        (pod["metadata"]["namespace"], entry.get("resourceClaimTemplateName"))
+        for pod in pods
+        if not pod["spec"].get("nodeName")
+        for entry in pod["spec"].get("resourceClaims") or ()
+    }
+    bindings = (_leftover(raw, Action.UNBIND) for raw in await _if_allowed(client, MUTATING_BINDINGS))
+    own = filter(extended_resources.is_own, await _if_allowed(client, TEMPLATES))
+    templates = (_leftover(raw, Action.DELETE) for raw in own)
+    return [
+        *(one for one in bindings if one.name == extended_resources.POLICY),
+        *(one for one in templates if (one.namespace, one.name) not in awaited),
+    ]
+
+
+async def _if_allowed(client: Client, kind: Kind) -> list[dict[str, Any]]:
     try:
-        return await snapshot.read(client, [NODE_GROUPS])
+        return await snapshot.read(client, [kind])
     except ApiError as error:
         if error.status != 403:  # a role for an earlier version lacks the kind
             raise
@@ -260,8 +285,8 @@ class Remover:
             case Action.CONDITIONS:
                 await self._take_conditions_off(leftover)
                 return ""
-            case Action.DELETE | Action.OPEN | Action.DISMISS:
-                kinds = {k.kind: k for k in (POOL_VIEWS, TAINT_RULES, CLASSES, CONFIG_MAPS, LEASES, PODS)}
+            case Action.DELETE | Action.OPEN | Action.DISMISS | Action.UNBIND:
+                kinds = {kind.kind: kind for kind in _DELETED}
                 kind = dataclasses.replace(kinds[leftover.kind], group_version=leftover.raw["apiVersion"])
                 path = kind.item(leftover.namespace, leftover.name)
                 await self._pacer.wait()

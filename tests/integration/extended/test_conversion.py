@@ -1,19 +1,16 @@
 """The policy that turns extended resources into claims, against kube-scheduler and our own prediction."""
 
 import json
-from collections import Counter
 
 import pytest
 from harness import extended as x
+from harness.conversions import compare, containers, essence, predicted
 from harness.extended import Resource, container, dry_run, pod, templates_of
 from harness.operator import eventually
 
 from e2e.errors import ApiError, ClusterError
-from sharing_affinity.api import parse_class
-from sharing_affinity.api.extended_resources import implicit_name, shape_of, template_named
+from sharing_affinity.api.extended_resources import implicit_name, shape_of
 from sharing_affinity.api.placeholders import ROLE_LABEL
-from sharing_affinity.api.reader import Reader
-from sharing_affinity.manifests.extended_resources import converted
 
 
 @pytest.fixture
@@ -21,81 +18,9 @@ def nic(conversion, site):
     return Resource(site)
 
 
-def containers(spec):
-    return [*spec.get("initContainers", ()), *spec["containers"]]
-
-
-def predicted(body, *resources):
-    spec = body["spec"]
-    for resource in resources:
-        spec = converted(Reader(spec, "spec", ("Pod", "", "")), parse_class(resource.stored()))
-    return spec
-
-
-def essence(spec):
-    """What containers keep and get. The API server takes classes in any order, so entries have no names."""
-    entries = {one["name"]: one["resourceClaimTemplateName"] for one in spec.get("resourceClaims", ())}
-    return Counter(entries.values()), [
-        (
-            one["resources"].get("limits", {}),
-            one["resources"].get("limits", {}) | one["resources"].get("requests", {}),
-            sorted((entries[c["name"]], c.get("request")) for c in one["resources"].get("claims", ())),
-        )
-        for one in containers(spec)
-    ]
-
-
-def by_template(spec, resources):
-    """Each request of a converted pod, with the containers that use it."""
-    classes = {one.device_class: parse_class(one.stored()) for one in resources}
-    return Counter(
-        (json.dumps(request["exactly"], sort_keys=True), frozenset(
-            one["name"] for one in containers(spec)
-            if {"name": entry["name"], "request": request["name"]} in one["resources"].get("claims", ())
-        ))
-        for entry in spec["resourceClaims"]
-        for request in template_named("", entry["resourceClaimTemplateName"], classes)["spec"]["spec"]["devices"]["requests"]
-    )  # fmt: skip
-
-
-def by_scheduler(site, name):
-    status = eventually("a claim", lambda: site.get_pod(name)["status"]["extendedResourceClaimStatus"])
-    return Counter(
-        (json.dumps(request["exactly"], sort_keys=True), frozenset(
-            one["containerName"] for one in status["requestMappings"] if one["requestName"] == request["name"]
-        ))
-        for request in site.get_claim(status["resourceClaimName"])["spec"]["devices"]["requests"]
-    )  # fmt: skip
-
-
-def compare(site, seeds, **class_spec):
-    node = site.node("n1", allocatable={"pods": "1000"})
-    site.publish(node, [f"eth{n}" for n in range(4)], slots=100_000, extractors=None, fenced=False)
-    first, second = Resource(site, "first", **class_spec), Resource(site, "second")
-    bodies = [
-        x.random_pod(seed, [first.name, implicit_name(first.device_class), second.name]) for seed in seeds
-    ]
-    for body in bodies:
-        control = {**body, "metadata": {**body["metadata"], "labels": x.KEEP}}
-        site.cluster.request("POST", site.path("pod"), control)
-    for body in bodies:
-        name = body["metadata"]["name"]
-        spec = dry_run(site.cluster, site.namespace, {**body, "metadata": {"name": "trial"}})["spec"]
-        assert essence(spec) == essence(predicted(body, first, second)), name
-        assert by_template(spec, (first, second)) == by_scheduler(site, name), name
-
-
 @pytest.mark.parametrize("seeds", [range(30), pytest.param(range(30, 330), marks=pytest.mark.long)], ids=len)
 def test_policy_prediction_and_kube_scheduler_agree(conversion, site, seeds):
     compare(site, seeds)
-
-
-@pytest.mark.parametrize(
-    "fixture", ["control_plane_1_36", pytest.param("control_plane_1_38", marks=pytest.mark.long)]
-)
-def test_they_agree_on_other_versions(request, fixture):
-    with x.site_of(request.getfixturevalue(fixture)) as site, x.turned_on(site.cluster):
-        compare(site, range(10))
 
 
 def test_other_resources_and_claims_of_the_pod_stay(nic, site):

@@ -47,12 +47,13 @@ def test_a_template_stays_while_a_pod_names_it(nic, site):
     assert [nic.template(1), nic.template(2)] == before
 
 
-def test_a_pod_that_comes_as_its_template_goes_gets_a_new_one(nic, site):
+def test_a_template_that_has_just_gone_comes_back_for_the_next_pod(nic, site):
     nic.run("first")
     site.until_bound("first")
     site.cluster.request("DELETE", f"{x.templates(site)}/{nic.template_name()}")
-    nic.run("second")
-    site.until_bound("second")
+    nic.run("second", schedulingGates=[{"name": "example.com/queue"}])
+    eventually("the template", nic.template)
+    claim_of(site, "second")
 
 
 def test_a_template_of_somebody_else_is_used_and_kept(nic, site):
@@ -68,7 +69,7 @@ def test_a_template_of_somebody_else_is_used_and_kept(nic, site):
     assert nic.template() == stored
 
 
-def test_a_namespace_that_takes_no_template_delays_no_other(nic, site, operator):
+def test_a_namespace_that_takes_no_template_delays_no_other(nic, site):
     path = x.templates(site)
     quotas.limit(site.cluster, site.namespace, {COUNT: "0"})
     probe = template(site.namespace, [1], parse_class(nic.stored()))
@@ -83,26 +84,28 @@ def test_a_namespace_that_takes_no_template_delays_no_other(nic, site, operator)
     site.until_bound("p1")
 
 
-def test_a_namespace_that_ends_gets_no_template(nic, site, operator):
+def naming(template):
+    """A pod as it is after a conversion, or after a restore."""
+    return x.pod(
+        "copy", x.container({}), resourceClaims=[{"name": "nic", "resourceClaimTemplateName": template}]
+    )
+
+
+def test_a_class_without_the_label_and_a_namespace_that_ends_get_no_template(nic, site, operator):
+    late = Resource(site, "late", "a", labelled=False)
     with x.site_of(site.cluster) as ending:
-        # The namespace's controller would delete the pod before the operator sees it.
-        site.cluster.stop("controller-manager")
+        site.cluster.request("POST", ending.path("pod"), naming(late.template_name()))
+        assert f"no DeviceClass {late.device_class} has the label" in told(ending, "copy")
+        site.cluster.stop("controller-manager")  # it would delete the pod
         try:
-            nic.change(metadata={"labels": {x.LABEL: None}})
-            eventually("the label to go", lambda: not x.converts(site.cluster, nic.device_class))
-            entries = [{"name": "nic", "resourceClaimTemplateName": nic.template_name()}]
-            site.cluster.request(
-                "POST", ending.path("pod"), x.pod("p", x.container({}), resourceClaims=entries)
-            )
-            assert f"no DeviceClass {nic.device_class} has the label" in told(ending, "p")
             site.cluster.request("DELETE", f"/api/v1/namespaces/{ending.namespace}")
-            x.label(site.cluster, nic.device_class)
+            x.label(site.cluster, late.device_class)
             eventually(
                 "the refusal", lambda: operator.said(f"{ending.namespace} because it is being terminated")
             )
         finally:
             site.cluster.start("controller-manager")
-    nic.run("p")
+    late.run("p")
     site.until_bound("p")
 
 
@@ -111,11 +114,10 @@ def test_templates_go_with_their_class(nic, site):
     site.until_bound("p")
     site.cluster.request("DELETE", f"{x.CLASSES}/{nic.device_class}")
     eventually("the template to go", lambda: not nic.template())
-    entries = site.get_pod("p")["spec"]["resourceClaims"]
-    site.cluster.request("POST", site.path("pod"), x.pod("copy", x.container({}), resourceClaims=entries))
+    site.cluster.request("POST", site.path("pod"), naming(nic.template_name(2)))
     assert "restore the label, or recreate the pod" in told(site, "copy")
     Resource(site, subnet="a")
-    assert device_of(site, "copy") == device_of(site, "p")
+    site.until_bound("copy")
 
 
 def test_a_quota_for_the_resource_refuses_the_claim(nic, site):

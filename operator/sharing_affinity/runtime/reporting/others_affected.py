@@ -17,7 +17,7 @@ from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.adoption.effects import summary
+from sharing_affinity.engine.adoption.effects import summary, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, replay
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -35,6 +35,8 @@ LIMIT: Final = 30.0
 PAUSE: Final = 20.0
 SHARE: Final = 0.01
 """Minimum seconds between two replays for an unchanged object, and their maximum share of the time."""
+NOTES: Final = 5
+"""Maximum number of DeviceClasses in the message of a condition that is False."""
 
 log = structlog.get_logger("others affected")
 
@@ -48,7 +50,8 @@ def condition(outlook: Outlook) -> dict[str, Any]:
     if unfinished:
         unknown = make_condition(OTHERS_AFFECTED, False, DriverReason.NOT_CHECKED, unfinished.strip())
         return {**unknown, "status": "Unknown"}
-    message = "no pod, claim, template or DeviceClass relies on kube-scheduler for these devices"
+    notes = (f"; {unconverted(*one)}" for one in outlook.unconverted[:NOTES])
+    message = "no pod, claim or template relies on kube-scheduler for these devices" + "".join(notes)
     return make_condition(OTHERS_AFFECTED, False, DriverReason.NOTHING_AFFECTED, message)
 
 
