@@ -241,7 +241,8 @@ class Cause(Enum):
     )
     EXTENDED_RESOURCE = (
         "the pod requests extended resource {resource}, whose devices have sharing affinity",
-        "use a ResourceClaim of DeviceClass {device_class} instead",
+        "turn on its conversion (docs/extended-resources.md) and recreate the pod, or use a ResourceClaim of "
+        "DeviceClass {device_class} instead",
         Actor.OWNER,
     )
     TOO_MANY_SELECTORS = (
