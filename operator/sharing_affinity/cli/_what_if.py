@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import quote
 
+from sharing_affinity.api import parse_class
 from sharing_affinity.api.unseen import marker
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
@@ -17,6 +18,7 @@ from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
 from sharing_affinity.manifests.kinds import VERSIONS, WORKLOADS
 from sharing_affinity.manifests.workloads import autoscalers
+from sharing_affinity.manifests.workloads.workload import valid
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
@@ -28,6 +30,7 @@ _MEANS = {
     kinds.TEMPLATES.kind: "only the templates of the files are known",
     _PRIORITIES.kind: "only the PriorityClasses of the files are known",
     _RUNTIMES.kind: "only the RuntimeClasses of the files are known",
+    kinds.MUTATING_BINDINGS.kind: "extended resources count as converted if their class has the label",
     autoscalers.KIND: "only the HorizontalPodAutoscalers of the files are known",
     **dict.fromkeys(WORKLOADS, "a changed template is noticed only by its claims"),
 }
@@ -67,6 +70,7 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         _PRIORITIES,
         _RUNTIMES,
         *_workload_kinds(documents, namespace),
+        *([kinds.MUTATING_BINDINGS] if _converts([*stored, *(one.raw for one in documents)]) else ()),
     ]
     lists = await asyncio.gather(*(_listed(client, kind, namespace) for kind in further))
     for kind, objects in zip(further, lists, strict=True):
@@ -82,6 +86,11 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     if outage := leadership.outage(leader):
         warn([outage.sentence])
     return simulation
+
+
+def _converts(objects: Sequence[JSON]) -> bool:
+    classes = valid(parse_class, (raw for raw in objects if raw["kind"] == kinds.CLASSES.kind))
+    return any(device_class.converts for device_class in classes)
 
 
 def _workload_kinds(documents: Sequence[Document], namespace: str) -> list[Kind]:

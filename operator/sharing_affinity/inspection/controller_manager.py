@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from sharing_affinity.api import Pod, parse_pod
+from sharing_affinity.api import Pod, extended_resources, parse_pod
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey, Reason
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
@@ -34,7 +34,7 @@ def admit(simulation: Simulation, pod: Pod, owned: Mapping[tuple[str, str], str]
 def _generate(simulation: Simulation, pod: Pod, entry: PodClaim) -> str:
     """Make the claim of a template, and return its name. Empty if there is no such template."""
     namespace, claims = pod.meta.namespace, simulation.claims
-    template = simulation.templates.get((namespace, entry.template))
+    template = _template(simulation, namespace, entry.template)
     if template is None:
         simulation.notes[pod.key] = f"ResourceClaimTemplate {entry.template} does not exist"
         return ""
@@ -43,6 +43,15 @@ def _generate(simulation: Simulation, pod: Pod, entry: PodClaim) -> str:
     claims[namespace, name] = claim
     simulation.engine.observe(Applied(claim), EPOCH)
     return name
+
+
+def _template(simulation: Simulation, namespace: str, name: str) -> JSON | None:
+    """The stored template, or the one that the operator creates or renews for an extended resource."""
+    stored = simulation.templates.get((namespace, name))
+    if extended_resources.shape_of(name) is None or (stored and not extended_resources.is_own(stored)):
+        return stored
+    classes = extended_resources.converting(simulation.engine.published()[0])
+    return extended_resources.template_named(namespace, name, classes) or stored
 
 
 def delete(simulation: Simulation, pod: Pod) -> None:

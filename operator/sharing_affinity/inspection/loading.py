@@ -116,7 +116,7 @@ class _Loader:
         controller_manager.roll(simulation)
         self._fence()
         extract_all(self._engine)
-        simulation.warnings += inventory.notes.lines()
+        simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         return simulation
 
     def _prepare_preemption(self, now: float) -> None:
@@ -139,7 +139,9 @@ class _Loader:
                 if identity_of(raw) in self._inventory.new_pods:
                     if self._is_refused(document, spec):
                         return
-                    raw["spec"] = self._defaults.runtime_classes.applied(raw["spec"])
+                    raw["spec"] = self._defaults.admitted(raw["metadata"], raw["spec"])
+                elif identity_of(raw) in self._inventory.changed:
+                    raw["spec"] = self._defaults.conversion.repeated(raw["spec"])
             self._pods.append(pod := parse_pod(raw))
             unknown = pod.unsupported
             if kueue.has_topology(raw):

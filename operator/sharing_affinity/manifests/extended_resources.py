@@ -30,6 +30,7 @@ from sharing_affinity.manifests.inventory import Inventory
 from sharing_affinity.runtime.kube.kinds import MUTATING_BINDINGS
 
 _LISTS: Final = ("initContainers", "containers")
+_ANY_POD: Final = ("Pod", "", "")
 
 
 class Conversion:
@@ -47,22 +48,34 @@ class Conversion:
                     self._namespaces[metadata.text("name")] = metadata.text_map("labels")
             except BadObject:
                 continue  # it is reported when the engine gets it
-        self.classes = converting(classes)
+        labelled = list(converting(classes).values())
         self.warnings: list[str] = []
         is_known = inventory.is_cluster and MUTATING_BINDINGS.kind not in inventory.unlisted
         is_on = not is_known or (MUTATING_BINDINGS.kind, "", POLICY) in inventory.objects
-        self._active = list(self.classes.values()) if is_on else []
-        if self.classes and not is_on:
+        self._active = labelled if is_on else []
+        if labelled and not is_on:
             self.warnings.append(f"the cluster has no policy that converts extended resources; {TURN_ON}")
+
+    def check(self, spec: Reader) -> None:
+        """Raise `BadObject` for what `applied` could not read, with the path in the spec's document."""
+        for device_class in self._active:
+            converted(spec, device_class)
+
+    def repeated(self, spec: JSON) -> JSON:
+        """The spec of a stored pod that is applied again. A converted one loses its resources again."""
+        for device_class in self._active:
+            if _entries_of(reader := Reader(spec, "spec", _ANY_POD), device_class):
+                spec = converted(reader, device_class)
+        return spec
 
     def applied(self, metadata: JSON, spec: JSON) -> JSON:
         """The spec of a new pod after the policy. Raises `BadObject`."""
         if not self._active or spec.get("nodeName"):
             return spec
-        pod = Reader.document_of({"metadata": metadata, "spec": spec}, "Pod").obj("metadata")
+        pod = Reader.document_of({"metadata": metadata}, "Pod").obj("metadata")
         if not opts_out(pod.text_map("labels"), self._namespaces.get(pod.text("namespace"), {})):
             for device_class in self._active:
-                spec = converted(Reader(spec, "spec", pod.document), device_class)
+                spec = converted(Reader(spec, "spec", _ANY_POD), device_class)
         return spec
 
 
@@ -75,8 +88,8 @@ def converted(spec: Reader, device_class: DeviceClass) -> JSON:
     rows = [row for row in amounts if row is not None]
     if len(rows) < len(amounts) or not any(map(any, rows)):
         return dict(spec.data)
-    entries = {one.text("name"): one.text("resourceClaimTemplateName") for one in spec.each("resourceClaims")}
-    earlier = {key for key, text in entries.items() if (s := shape_of(text)) and s.device_class == name}
+    entries = {one.text("name") for one in spec.each("resourceClaims")}
+    earlier = _entries_of(spec, device_class)
     served = [
         any(c.text("name") in earlier for c in one.obj("resources").each("claims")) for one in containers
     ]
@@ -97,6 +110,14 @@ def converted(spec: Reader, device_class: DeviceClass) -> JSON:
         "resourceClaims": [*spec.items("resourceClaims"), *added],
     }
     return {**spec.data, **{field: value for field, value in fields.items() if value}}
+
+
+def _entries_of(spec: Reader, device_class: DeviceClass) -> set[str]:
+    """The pod's names for the claims of an earlier conversion."""
+    shapes = {
+        e.text("name"): shape_of(e.text("resourceClaimTemplateName")) for e in spec.each("resourceClaims")
+    }
+    return {name for name, shape in shapes.items() if shape and shape.device_class == device_class.meta.name}
 
 
 def _amounts(containers: Iterable[Reader], resource: str, is_implicit: bool) -> list[int] | None:

@@ -9,6 +9,7 @@ from typing import Final
 
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests.documents import JSON, Document
+from sharing_affinity.manifests.extended_resources import Conversion
 from sharing_affinity.manifests.inventory import Inventory
 from sharing_affinity.manifests.notes import Notes
 from sharing_affinity.manifests.runtime_classes import RuntimeClasses
@@ -27,6 +28,7 @@ class PodDefaults:
     def __init__(self, inventory: Inventory) -> None:
         self._notes = inventory.notes
         self.runtime_classes = RuntimeClasses(inventory)
+        self.conversion = Conversion(inventory)
         self._classes: dict[str, JSON] = {name: {"priority": n} for name, n in _SYSTEM_PRIORITIES.items()}
         defaults = []
         for document in inventory.of_kind("PriorityClass"):
@@ -43,6 +45,7 @@ class PodDefaults:
     def spec(self, document: Document, spec: Reader) -> JSON:
         """The completed spec of a pod, or of a template in the document. Raises `BadObject`."""
         note_misspelt(self._notes, document, spec, _FIELDS)
+        self.conversion.check(spec)
         added: JSON = {}
         if not spec.has("priority"):
             name = spec.text("priorityClassName")
@@ -54,6 +57,10 @@ class PodDefaults:
             for field in ("containers", "initContainers"):
                 added[field] = list(spec.many(field, _with_host_ports))
         return {**spec.data, **added}
+
+    def admitted(self, metadata: JSON, spec: JSON) -> JSON:
+        """A completed spec, with what admission does only to pods. Raises `BadObject`."""
+        return self.conversion.applied(metadata, self.runtime_classes.applied(spec))
 
 
 def _with_host_ports(container: Reader) -> JSON:

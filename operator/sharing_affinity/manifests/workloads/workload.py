@@ -239,8 +239,8 @@ class Workload:
                 {"apiVersion": kinds.VERSIONS[owner.kind], **owner._asdict(), "controller": True}
             ],
         }
-        # Only now, because controllers see the template without its RuntimeClass.
-        admitted = self.surroundings.defaults.runtime_classes.applied(self.pod_spec | (spec or {}))
+        # Only now, because controllers see the template without its RuntimeClass, and with its resources.
+        admitted = self.surroundings.defaults.admitted(metadata, self.pod_spec | (spec or {}))
         raw = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": admitted}
         return self.part("spec.template", raw)
 
