@@ -77,9 +77,9 @@ def test_what_changes_for_others_is_named_before_the_devices_are_fenced(
     affected = conditions(site)["OthersAffected"]
     assert (affected["status"], affected["reason"]) == ("True", "WorkloadsAffected")
     assert affected["lastTransitionTime"] <= made["metadata"]["creationTimestamp"]
-    templates = [f"template {site.namespace}/{name}" for name in ("choosy", "tolerant")]
-    for named in (*templates, f"DeviceClass {site.device_class}"):
-        assert named in affected["message"]
+    for name in ("choosy", "tolerant"):
+        assert f"template {site.namespace}/{name}" in affected["message"]
+    assert resource not in affected["message"]  # no pod requests it
 
 
 def test_a_placeholder_driver_migrates_while_its_claims_run(operator: Process, site: Site) -> None:

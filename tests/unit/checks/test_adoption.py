@@ -120,8 +120,7 @@ def test_extended_resources_unless_a_device_plugin_serves_them():
         o.pod("by-dra", nodeName="node-a", containers=[container], resourceClaims=[]),
         o.pod("by-plugin", nodeName="plugin", containers=[container], resourceClaims=[]),
     ]
-    of_class, of_pod = wrong(*objects)
-    assert of_class.startswith(f"DeviceClass {o.CLASS}")
+    (of_pod,) = wrong(*objects)
     assert of_pod.startswith("pod default/by-dra: the pod requests extended resource example.com/nic")
     assert wrong(*objects, files=(NIC, o.device_class())) == []
 

@@ -33,6 +33,7 @@ async def check(
 ) -> list[Finding]:
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
+    from sharing_affinity.checks import extended_resources
     from sharing_affinity.checks.doctor import autoscaling, drivers, installation, policies
     from sharing_affinity.engine import Options
     from sharing_affinity.inspection import leadership
@@ -47,6 +48,7 @@ async def check(
     if driver and account:
         findings.append(await _rights(client, driver, account))
     findings += await seen("drivers", drivers.drivers(client, driver, options))
+    findings += await seen(extended_resources.CHECK, extended_resources.check(client))
     findings += await autoscaling.check(client, driver, options)
     return findings + await seen("runtime", runtimes(client))
 

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from sharing_affinity.api import parse_class
+from sharing_affinity.api import DeviceClass, parse_class
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks import driver_manifests
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks import driver_manifests, extended_resources
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.engine.adoption.effects import Effect, Obstacle
+from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, replay
 from sharing_affinity.manifests import documents, request_keys
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 
 JSON = dict[str, Any]
 
@@ -41,17 +43,19 @@ class Proposal:
 def read(files: Sequence[str], recursive: bool = False) -> Proposal:
     """Read the files. Raises `CommandError`."""
     found = documents.read(files, recursive)
-    drivers = driver_manifests.accepted(found, ", ".join(files))
-    objects, others = [], set()
+    objects, others, converts = [], set(), False
     for document in found:
         kind = document.raw["kind"]
         if kind in _WITH_THE_OBJECT:
             documents.check_version(document)
-            documents.located(document, _WITH_THE_OBJECT[kind])
+            view = documents.located(document, _WITH_THE_OBJECT[kind])
+            converts |= isinstance(view, DeviceClass) and view.converts
         if kind in (*_WITH_THE_OBJECT, kinds.DRIVERS.kind):
             objects.append(document.raw)
         else:
             others.add(kind)
+    only_converts = converts and all(raw["kind"] != kinds.DRIVERS.kind for raw in objects)
+    drivers = () if only_converts else driver_manifests.accepted(found, ", ".join(files))
     if others:
         documents.warn([f"not replayed from the files: {', '.join(sorted(others))}; see simulate --cluster"])
     return Proposal(tuple(drivers), tuple(objects))
@@ -59,11 +63,18 @@ def read(files: Sequence[str], recursive: bool = False) -> Proposal:
 
 async def check(client: Client, proposal: Proposal, options: Options) -> list[Finding]:
     """All findings, good and bad. Raises `ApiError`, `NoAnswerError`."""
+    classes = [raw for raw in proposal.objects if raw["kind"] == kinds.CLASSES.kind]
+    conversion = await seen(extended_resources.CHECK, extended_resources.check(client, classes))
+    if not proposal.drivers:
+        return conversion
     live = await snapshot.read(client, _KINDS)
+    if conversion:
+        with suppress(ApiError):  # `conversion` says so
+            live += await snapshot.read(client, [kinds.NAMESPACES])
     if any("schedulingGroup" in raw["spec"] for raw in live if raw["kind"] == "Pod"):
         live += await snapshot.read(client, [kinds.POD_GROUPS])
     fences = await _fences(client, options)
-    return [*fences, *findings(live, proposal, options, await client.login.namespace())]
+    return [*fences, *conversion, *findings(live, proposal, options, await client.login.namespace())]
 
 
 async def _fences(client: Client, options: Options) -> list[Finding]:
@@ -85,6 +96,8 @@ def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespa
     for raw in proposal.objects:
         if raw["kind"] == kinds.TEMPLATES.kind:
             raw = {**raw, "metadata": {**raw["metadata"], "namespace": _identity(raw)[1] or namespace}}
+        elif raw["kind"] == kinds.CLASSES.kind:
+            raw = extended_resources.with_label_of(objects.get(_identity(raw)), raw)
         objects[_identity(raw)] = raw
     engine = Engine(options)
     for raw in objects.values():
@@ -99,6 +112,8 @@ def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespa
             "takes no new claim until one namespace is left"
         )
         yield Finding("namespaces", OK, found)
+    for device_class, resource in outlook.unconverted:
+        yield Finding("classes", OK, unconverted(device_class, resource))
     workloads = {f"{key[1]}/{key[2]}": _workload(raw) for key, raw in objects.items() if key[0] == "Pod"}
     yield from _workloads(outlook.effects, workloads)
     if not outlook.effects:

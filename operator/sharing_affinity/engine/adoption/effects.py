@@ -69,9 +69,12 @@ def other_scheduler(name: str) -> Obstacle:
     return Obstacle(problem, Cause.OTHER_SCHEDULER(scheduler=name).advice)
 
 
-def extended_resource(name: str) -> Obstacle:
-    problem = f"pods that request the extended resource {name} would stay pending"
-    return Obstacle(problem, "give such pods ResourceClaims, and remove extendedResourceName from the class")
+def unconverted(device_class: str, resource: str) -> str:
+    """A note: without pods, the class stops nothing."""
+    return (
+        f"new pods that request {resource} would wait, unless DeviceClass {device_class} converts the "
+        "resource (docs/extended-resources.md)"
+    )
 
 
 def summary(effects: Sequence[Effect]) -> str:

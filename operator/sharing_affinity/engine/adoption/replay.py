@@ -18,11 +18,13 @@ from typing import Final
 
 from sharing_affinity.api import Claim, Pod, RequestSpec
 from sharing_affinity.api.claims import DeviceRequest
+from sharing_affinity.api.extended_resources import Shape
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
+from sharing_affinity.engine.adoption.successors import Successors
 from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Trial
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.reports.lock_table import driver_statuses
@@ -38,13 +40,15 @@ _OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF
 class Outlook:
     """``tried`` is the number of pods, and of claims and templates without a pod, that use the drivers.
     ``withheld`` has driver, name and problem of the pools that the operator would not use. ``spanning`` are
-    the devices that several namespaces would keep in spite of ``shareWithin``, as pool/device."""
+    the devices that several namespaces would keep in spite of ``shareWithin``, as pool/device.
+    ``unconverted`` are the DeviceClasses whose extended resource no new pod could get, with that resource."""
 
     effects: tuple[Effect, ...] = ()
     tried: int = 0
     withheld: tuple[tuple[str, str, str], ...] = ()
     complete: bool = True
     spanning: tuple[str, ...] = ()
+    unconverted: tuple[tuple[str, str], ...] = ()
 
 
 def replay(
@@ -75,7 +79,10 @@ def replay(
         if status.name in drivers
         for pool, state, message in status.withheld
     )
-    return Outlook(tuple(sorted(set(found))), walk.tried, withheld, spanning=tuple(sorted(walk.spanning)))
+    spanning, unconverted = tuple(sorted(walk.spanning)), tuple(sorted(walk.unconverted))
+    return Outlook(
+        tuple(sorted(set(found))), walk.tried, withheld, spanning=spanning, unconverted=unconverted
+    )
 
 
 class _Replay:
@@ -89,12 +96,14 @@ class _Replay:
     ) -> None:
         self._trial, self._drivers, self._namespaces = trial, drivers, namespaces
         self._claims = {claim.key: claim for claim in inventory.claims}
-        self._templates = {template.key: template for template in templates}
-        live = (pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting)
+        self._successors = successors = Successors(inventory, trial.state.classes)
+        live = (successors.of(pod) for pod in inventory.pods if not pod.finished and not pod.meta.deleting)
         self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
+        self._templates = {one.key: one for one in (*successors.templates(self._pods), *templates)}
         self._obstacles: dict[Hashable, tuple[Obstacle, ...]] = {}
         self.tried = 0
         self.spanning: list[str] = []
+        self.unconverted: list[tuple[str, str]] = []
 
     def effects(self) -> Iterator[Effect]:
         yield from self._extended_resources()
@@ -112,8 +121,12 @@ class _Replay:
             reach = self._trial.reach(RequestSpec(name, (), "ExactCount", 1, False, (), {}))
             if reach.adopted and not reach.ordinary:
                 fenced[resource] = name
-                if resource == state.classes[name].extended_resource:
-                    yield Effect("DeviceClass", name, effects.extended_resource(resource))
+                if resource == state.classes[name].extended_resource and not state.classes[name].converts:
+                    self.unconverted.append((name, resource))
+        for name in self._successors.classes:
+            for claim in filter(self._uses_drivers, self._successors.template("", Shape(name, (1,)).name)):
+                for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
+                    yield Effect("DeviceClass", name, obstacle)
         for pod in self._pods:
             for resource in fenced.keys() & pod.requests.keys():
                 # On a node whose device plugin offers the resource, no claim is needed.

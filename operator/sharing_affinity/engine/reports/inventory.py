@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from sharing_affinity.api import Claim, Pod, names
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -17,6 +18,8 @@ class Inventory:
     setting: tuple[tuple[str, tuple[object, ...]], ...]
     claims: tuple[Claim, ...]
     pods: tuple[Pod, ...]
+    namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """Their labels."""
 
 
 def inventory(state: ClusterState) -> Inventory:
@@ -31,4 +34,5 @@ def inventory(state: ClusterState) -> Inventory:
         (names.SLICE_KIND, tuple(cache.metadata.values())),
         ("ResourceSlice", tuple(cache.slices.values())),
     )
-    return Inventory(state.options, setting, tuple(state.claims.values()), tuple(state.pods.values()))
+    claims, pods = tuple(state.claims.values()), tuple(state.pods.values())
+    return Inventory(state.options, setting, claims, pods, dict(state.surroundings.census.namespaces))

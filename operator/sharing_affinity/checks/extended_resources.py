@@ -1,0 +1,181 @@
+"""The checks of ``doctor`` and ``preflight`` for DeviceClasses whose extended resources are converted.
+
+A converted pod no longer names the resource. So whatever looks for the name in pods stops seeing it.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from sharing_affinity.api import DeviceClass, Pod, parse_class, parse_node, parse_pod
+from sharing_affinity.api import extended_resources as conversion
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.manifests.workloads.workload import valid
+from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.runtime.kube.client import Client
+
+JSON = dict[str, Any]
+
+CHECK: Final = "conversion"
+_QUOTAS: Final = kinds.Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
+_LIMIT_RANGES: Final = kinds.Kind("LimitRange", "v1", "limitranges", namespaced=True)
+_READ: Final = (kinds.NAMESPACES, kinds.NODES, kinds.PODS, kinds.TEMPLATES, _QUOTAS, _LIMIT_RANGES)
+_GUARD: Final = "sharing-affinity-operator-templates"
+_INSTALLED: Final = {
+    kinds.MUTATING_POLICIES: conversion.POLICY,
+    kinds.MUTATING_BINDINGS: conversion.POLICY,
+    kinds.POLICIES: _GUARD,
+    kinds.BINDINGS: _GUARD,
+}
+_OPT_OUT: Final = f"label the namespace {LABEL}=keep"
+
+
+async def check(
+    client: Client, proposed: Iterable[JSON] = (), *, installed: bool = True
+) -> AsyncIterator[Finding]:
+    """Say nothing if no class has the label. ``proposed`` are DeviceClasses that count as applied. Unless
+    ``installed``, the policies may still come."""
+    stored = {raw["metadata"]["name"]: raw for raw in await snapshot.read(client, [kinds.CLASSES])}
+    for raw in proposed:
+        stored[raw["metadata"]["name"]] = with_label_of(stored.get(raw["metadata"]["name"]), raw)
+    classes = list(valid(parse_class, stored.values()))
+    if conversion.converting(classes):
+        objects = await snapshot.read(client, (*_READ, *(_INSTALLED if installed else ())))
+        for finding in findings(classes, objects, installed=installed):
+            yield finding
+
+
+def with_label_of(stored: JSON | None, proposed: JSON) -> JSON:
+    """A DeviceClass of a file. ``kubectl apply`` keeps a label that ``kubectl label`` has set."""
+    before, given = ((raw or {}).get("metadata", {}).get("labels") or {} for raw in (stored, proposed))
+    labels = {LABEL: before[LABEL], **given} if LABEL in before else given
+    return {**proposed, "metadata": {**proposed["metadata"], "labels": labels}}
+
+
+def findings(
+    classes: Sequence[DeviceClass], objects: Iterable[JSON], *, installed: bool = True
+) -> list[Finding]:
+    """Judge the classes with the label by the other objects of a cluster."""
+    of_kind: dict[str, list[JSON]] = defaultdict(list)
+    for raw in objects:
+        of_kind[raw["kind"]].append(raw)
+    labels = {raw["metadata"]["name"]: raw["metadata"].get("labels") or {} for raw in of_kind["Namespace"]}
+
+    def affected(kind: kinds.Kind) -> list[JSON]:
+        every = of_kind[kind.kind]
+        return [
+            one for one in every if not conversion.opts_out({}, labels.get(one["metadata"]["namespace"], {}))
+        ]
+
+    pods = [
+        pod
+        for pod in valid(parse_pod, affected(kinds.PODS))
+        if not pod.finished and not pod.meta.deleting and not conversion.opts_out(pod.labels, {})
+        and (pod.scheduled or not pod.node_name)
+    ]  # fmt: skip
+    found = list(_policies(of_kind)) if installed else []
+    converting = conversion.converting(classes)
+    for device_class in converting.values():
+        found += _rivals(device_class, classes)
+        for resource in conversion.resources_of(device_class):
+            users = [pod for pod in pods if resource in pod.requests]
+            found += _quotas(resource, affected(_QUOTAS))
+            found += _limit_ranges(resource, affected(_LIMIT_RANGES))
+            found += _device_plugins(resource, of_kind["Node"], users)
+            found += _earlier_pods(resource, users)
+    found += _foreign_templates(of_kind[kinds.TEMPLATES.kind], converting)
+    if all(finding.verdict != WRONG for finding in found):
+        resources = some(sorted(conversion.resources_of(one)[0] for one in converting.values()))
+        found.insert(0, Finding(CHECK, OK, f"nothing stands against turning {resources} into claims"))
+    return list(dict.fromkeys(found))
+
+
+def _policies(of_kind: Mapping[str, list[JSON]]) -> Iterator[Finding]:
+    missing = [
+        name
+        for kind, name in _INSTALLED.items()
+        if all(raw["metadata"]["name"] != name for raw in of_kind[kind.kind])
+    ]
+    if conversion.POLICY in missing:
+        found = f"a DeviceClass has the label {LABEL}, but no policy converts pods"
+        yield Finding(CHECK, WRONG, found, conversion.TURN_ON)
+    elif missing:
+        found = f"{_GUARD} is missing, so the operator may create and delete any template"
+        yield Finding(CHECK, WRONG, found, conversion.TURN_ON)
+
+
+def _rivals(device_class: DeviceClass, classes: Iterable[DeviceClass]) -> Iterator[Finding]:
+    """kube-scheduler and quotas take the newest class of a resource, the policy any that has the label."""
+    resource = device_class.extended_resource
+    named = sorted(one.meta.name for one in classes if resource and one.extended_resource == resource)
+    if len(named) > 1:
+        found = f"DeviceClasses {some(named)} all stand for {resource}, so a pod can get an unexpected one"
+        yield Finding(CHECK, WRONG, found, "give each class its own extendedResourceName")
+
+
+def _quotas(resource: str, quotas: Iterable[JSON]) -> Iterator[Finding]:
+    scoped = [
+        _name(raw)
+        for raw in quotas
+        if f"requests.{resource}" in (raw["spec"].get("hard") or {})
+        and (raw["spec"].get("scopes") or (raw["spec"].get("scopeSelector") or {}).get("matchExpressions"))
+    ]
+    if scoped:
+        found = f"ResourceQuota {some(scoped)} has scopes, so it does not count {resource} of converted pods"
+        yield Finding(CHECK, WRONG, found, f"move the resource to a quota without scopes, or {_OPT_OUT}")
+
+
+def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[Finding]:
+    bounding = [
+        _name(raw)
+        for raw in ranges
+        if any(
+            resource in (limit.get(bound) or {})
+            for limit in raw["spec"].get("limits") or ()
+            for bound in ("min", "max", "maxLimitRequestRatio")
+        )
+    ]
+    if bounding:
+        found = f"LimitRange {some(bounding)} bounds {resource}: it refuses converted pods, or lets all pass"
+        yield Finding(CHECK, WRONG, found, f"use a ResourceQuota for the resource instead, or {_OPT_OUT}")
+
+
+def _device_plugins(resource: str, nodes: Iterable[JSON], users: Iterable[Pod]) -> Iterator[Finding]:
+    offering = {node.name for node in valid(parse_node, nodes) if node.allocatable.get(resource)}
+    if offering:
+        found = f"a device plugin offers {resource} on {some(sorted(offering))}, but not to converted pods"
+        there = sorted("/".join(pod.key) for pod in users if pod.node_name in offering)
+        found += f", such as the successors of {some(there)}" if there else ""
+        remedy = f"move these nodes to the DRA driver, or label their pods or namespaces {LABEL}=keep"
+        yield Finding(CHECK, WRONG if there else UNKNOWN, found, remedy)
+
+
+def _earlier_pods(resource: str, users: Sequence[Pod]) -> Iterator[Finding]:
+    if waiting := sorted("/".join(pod.key) for pod in users if not pod.node_name):
+        found = (
+            f"pods {some(waiting)} wait with {resource} unconverted, and get no device of an adopted driver"
+        )
+        yield Finding(CHECK, WRONG, found, "recreate them once the class has the label")
+    if running := sorted("/".join(pod.key) for pod in users if pod.node_name):
+        yield Finding(CHECK, OK, f"pods {some(running)} keep running with {resource}; new pods are converted")
+
+
+def _foreign_templates(templates: Iterable[JSON], classes: Mapping[str, DeviceClass]) -> Iterator[Finding]:
+    foreign = [
+        _name(raw)
+        for raw in templates
+        if not conversion.is_own(raw)
+        and (wanted := conversion.template_named("", raw["metadata"]["name"], classes))
+        and not conversion.asks_for_the_same(raw, wanted)
+    ]
+    if foreign:
+        found = f"converted pods get their claims from {some(foreign)}, which the operator has not made"
+        yield Finding(CHECK, UNKNOWN, found, "delete the ResourceClaimTemplate, unless that is intended")
+
+
+def _name(raw: JSON) -> str:
+    return f"{raw['metadata']['namespace']}/{raw['metadata']['name']}"

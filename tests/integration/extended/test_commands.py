@@ -1,0 +1,64 @@
+"""What ``preflight``, ``doctor`` and ``simulate --cluster`` tell an administrator about the conversion."""
+
+import json
+
+import pytest
+import yaml
+from harness import extended as x
+from harness.commands import Cli
+from harness.extended import Resource
+from harness.operator import SUBNET, eventually
+
+
+@pytest.fixture
+def cli(tmp_path, capsys):
+    return Cli(tmp_path, capsys)
+
+
+def test_from_a_stock_class_to_a_clean_preflight(site, kubeconfig, cli):
+    admin = ("--kubeconfig", str(site.caller("admin", role="sharing-affinity-admin")), "-o", "json")
+    site.publish(site.node("n1"), extractors=None, fenced=False)
+    nic = Resource(site, subnet="a", labelled=False)
+    kind = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinityDriver"}
+    driver = cli.file({**kind, "metadata": {"name": site.driver}, "spec": {"sharingAffinity": [SUBNET]}})
+
+    def wrong(*argv, checks=("conversion", "workloads")):
+        code, out, _ = cli.run(*argv, *admin)
+        found = [
+            one for one in json.loads(out)["findings"] if one["verdict"] != "ok" and one["check"] in checks
+        ]
+        assert argv[0] == "doctor" or code == bool(found)
+        return [one["found"] for one in found]
+
+    assert wrong("preflight", "-f", driver) == []
+    nic.run("old")
+    site.until_bound("old")
+    (found,) = wrong("preflight", "-f", driver)
+    assert f"pod {site.namespace}/old: the pod requests extended resource {nic.name}" in found
+
+    quota = {"hard": {f"requests.{nic.name}": "1"}, "scopes": ["Terminating"]}
+    quotas = f"/api/v1/namespaces/{site.namespace}/resourcequotas"
+    site.cluster.request("POST", quotas, {"metadata": {"name": "batch"}, "spec": quota})
+    labelled = site.cluster.kubectl(
+        "label", "deviceclass", nic.device_class, f"{x.LABEL}=convert", "--dry-run=client", "-o", "yaml"
+    )
+    before = wrong("preflight", "-f", cli.file(yaml.safe_load(labelled), name="class.yaml"))
+    assert ["no policy converts pods" in before[0], "batch has scopes" in before[1]] == [True, True]
+    nic.change(metadata={"labels": x.CONVERT})
+    assert wrong("doctor") == before
+
+    def simulated(*pods):
+        _, out, err = cli.run(
+            "simulate", "--cluster", "-n", site.namespace, "-f", cli.file(*pods, name="p.yaml"), *admin
+        )
+        pods = [pod for pod in json.loads(out)["pods"] if pod["namespace"] == site.namespace]
+        return {pod["name"]: pod["message"] for pod in pods}, "no policy that converts" in err
+
+    messages, is_warned = simulated(nic.pod("new"))
+    assert ("no resource claims" in messages["new"], is_warned) == (True, True)
+    site.cluster.request("DELETE", f"{quotas}/batch")
+    with x.turned_on(site.cluster):
+        eventually("the conversion", lambda: x.converts(site.cluster, nic.device_class))
+        assert wrong("preflight", "-f", driver) == wrong("doctor") == []
+        messages, is_warned = simulated(nic.pod("new"))
+        assert ("kube-scheduler allocates the pod's claims" in messages["new"], is_warned) == (True, False)
