@@ -53,6 +53,7 @@ nav:
       - Monitoring: monitoring.md
       - Capacity: capacity.md
       - Autoscaling: autoscaling.md
+      - Extended resources: extended-resources.md
       - Drain a device: drain.md
       - Security: security.md
       - Limitations: limitations.md
