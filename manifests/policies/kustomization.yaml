@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
   - allocations.yaml
   - fence.yaml
+  - guard.yaml
   - record.yaml
   - removal.yaml
   - rules.yaml

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import http.client
 import json
+import socket
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -25,10 +27,12 @@ Keys = tuple[tuple[str, str], ...]
 class History:
     """``with History(admin_kubeconfig, namespace) as history: ...``"""
 
-    def __init__(self, kubeconfig: Path, namespace: str) -> None:
+    def __init__(self, kubeconfig: Path, namespace: str, *, pods: bool = False) -> None:
         client = ApiClient(kubeconfig)
         self._address, self._context = urlsplit(client.url), client.tls.context()
         self._path = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
+        if pods:
+            self._path = f"/api/v1/namespaces/{namespace}/pods"
         self._closing = False
         self._connection: http.client.HTTPSConnection | None = None
         self._thread = threading.Thread(target=self._watch, name="history", daemon=True)
@@ -47,6 +51,8 @@ class History:
     def __exit__(self, *_: object) -> None:
         self._closing = True
         if self._connection is not None and self._connection.sock is not None:
+            with suppress(OSError):
+                self._connection.sock.shutdown(socket.SHUT_RDWR)  # closing alone does not end a read
             self._connection.sock.close()
         self._thread.join(5)
 

@@ -25,6 +25,7 @@ from structlog.testing import capture_logs
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError as ClusterApiError
+from sharing_affinity.api.marks import GUARD_ENTRY, guard_for
 from sharing_affinity.api.record import Record, RecordedResult, decode
 from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime import preflight
@@ -207,6 +208,40 @@ async def test_parameters_that_json_would_change_survive_byte_for_byte(
         after = wire.read_metadata(await admin.exchange("GET", f"{claims.path}/c", accept=wire.MEDIA_TYPE))
         assert after.finalizers == ()
         assert RECORD not in after.annotations
+
+
+POD = {"resource": "pods", "name": "web.0", "uid": USER}
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ([guard_for(POD)], [POD]),
+        ([guard_for(POD), POD], [POD]),
+        ([POD, GUARD_ENTRY], [POD]),
+        ([GUARD_ENTRY], None),
+    ],
+    ids=["for a pod", "without the policy", "of an earlier release", "for a gang"],
+)
+async def test_a_guard_goes_ahead_of_the_request_limit(client, claims, before, after):
+    pacer = Pacer(1e-6, 1)
+    await pacer.wait()
+    writer = Writer(client, budget=lambda: 60, pacer=pacer, new_id=str, random=random.Random(1))
+    claim = claims.create("c")
+    status = {"allocation": order(claim).allocation, "reservedFor": before}
+
+    stored = await asyncio.wait_for(writer.unguard(claim | {"status": status}, urgent=True), 60)
+
+    assert stored["status"].get("reservedFor") == after
+
+
+async def test_the_guard_of_a_deleted_claim_goes(client, claims):
+    writer = make_writer(client)
+    await writer.write(replace(order(claims.create("c")), reserved_for=POD, guarded=True))
+    assert claims.get("c")["status"]["reservedFor"] == [guard_for(POD)]
+    claims.delete("c")
+
+    assert "reservedFor" not in (await writer.unguard(claims.get("c")))["status"]
 
 
 async def test_a_claim_that_changed_since_the_decision_is_a_conflict(client: Client, claims: Claims) -> None:

@@ -116,6 +116,7 @@ def test_cleanup_removes_the_marks(site, proxy, through):
     done = command(site.cluster.kubeconfig, "cleanup", "--yes")
 
     assert not marks(site, "high"), done
+    assert [entry["name"] for entry in site.get_claim("high")["status"]["reservedFor"]] == ["high"]
 
 
 @pytest.mark.parametrize("late", [WAKING_NODE, None], ids=["mark", "removal"])

@@ -3,6 +3,46 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
+  name: sharing-affinity-guard
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Ignore
+  matchConditions:
+  - expression: '[oldObject, object].all(claim, claim.?status.?reservedFor.orValue([]).exists(c, c.uid == ''sharing-affinity-guard'')) && object.status.reservedFor.size() > oldObject.status.reservedFor.size()'
+    name: a-consumer-joins-the-guard
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - resource.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - resourceclaims/status
+      scope: '*'
+  mutations:
+  - jsonPatch:
+      expression: |-
+        [JSONPatch{op: 'remove', path: '/status/reservedFor/' +
+
+          string(object.status.reservedFor.map(c, string(c.uid)).indexOf('sharing-affinity-guard'))}]
+    patchType: JSONPatch
+  reinvocationPolicy: Never
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
   name: sharing-affinity-replaced-claims
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -122,6 +162,21 @@ spec:
           'sharingaffinity.dev/strategy': string(object.metadata.labels['sharingaffinity.dev/strategy'])}}}}
     patchType: ApplyConfiguration
   reinvocationPolicy: Never
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-guard
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-guard
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import names, record
+from sharing_affinity.api import marks, names, record
 from sharing_affinity.api.classes import (
     FROM_CLAIM,
     FROM_CLASS,
@@ -156,7 +156,7 @@ def parse_claim(raw: object) -> Claim:
         constraints=spec.constraints,
         configs=spec.configs,
         allocation=_allocation(status.obj("allocation")) if status.has("allocation") else None,
-        reserved_for=tuple(r.text("uid") for r in status.each("reservedFor")),
+        reserved_for=_consumers(status),
         record=record.decode(text) if text is not None else None,
         pod_claim_name=shared(annotations.get(names.POD_CLAIM_ANNOTATION, "")),
         unsupported=spec.unsupported,
@@ -165,6 +165,14 @@ def parse_claim(raw: object) -> Claim:
         only_joins=strategy == names.NEVER_SET_LOCK,
         unknown_strategy=None if strategy in _STRATEGIES else str(strategy),
     )
+
+
+def _consumers(status: Reader) -> tuple[str, ...]:
+    """Return the UIDs in ``reservedFor``. A pod counts as reserved while a guard stands for it."""
+    uids = tuple(r.text("uid") for r in status.each("reservedFor"))
+    if marks.GUARD not in uids:
+        return uids
+    return (*(pod["uid"] for pod in marks.stood_for(status.items("reservedFor"))), *uids)
 
 
 class _ClaimSpec(NamedTuple):

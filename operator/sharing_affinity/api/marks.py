@@ -5,7 +5,7 @@ A leader can end before it has removed a mark. So the next leader and ``cleanup`
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from sharing_affinity.api import names
@@ -17,6 +17,24 @@ GUARD: Final = "sharing-affinity-guard"
 """The UID of `GUARD_ENTRY`."""
 GUARD_ENTRY: Final = {"apiGroup": names.GROUP, "resource": "guards", "name": "scheduling", "uid": GUARD}
 """In ``status.reservedFor`` of a claim. kube-scheduler does not clear a claim that has another consumer."""
+
+_Consumers = Sequence[Mapping[str, Any]]
+
+
+def guard_for(pod: Mapping[str, str]) -> dict[str, str]:
+    """Return the guard that stands for a pod's entry in ``status.reservedFor``.
+
+    With its own entry, the pod would be bound without a write to the claim, and so with the guard.
+    """
+    return {**GUARD_ENTRY, "name": f"{pod['name']}.{pod['uid']}"}
+
+
+def stood_for(consumers: _Consumers) -> list[dict[str, str]]:
+    """Return the entry of the pod that a guard stands for, if the guard is the only consumer."""
+    if len(consumers) != 1 or consumers[0].get("uid") != GUARD:
+        return []
+    name, _, uid = str(consumers[0].get("name")).rpartition(".")
+    return [{"resource": "pods", "name": name, "uid": uid}] if name else []
 
 
 def nomination(pod: Mapping[str, Any]) -> str:

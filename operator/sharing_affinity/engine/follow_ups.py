@@ -5,8 +5,10 @@ node was full, an allocation is no such event, although preemption would succeed
 for a moment (:mod:`marks`). This is repeated a few times, because kube-scheduler may see the claim late.
 
 **The guard.** kube-scheduler clears an allocation when an attempt fails, also if the pod only waits for its
-victims or its gang. So such an allocation is written with a guard. The guard goes when a pod of the claim is
-bound, when none waits, when kube-scheduler does not preempt, or after some time without a nomination.
+victims or its gang. So such a claim is reserved for a guard instead of the pod. Before the bind,
+kube-scheduler has to add the pod, and an admission policy removes the guard in that write. So no driver finds
+both. The operator removes a guard if that policy is missing, if no pod waits, if kube-scheduler does not
+preempt, or after some time without a nomination. The pod that the guard stands for then gets the reservation.
 
 **Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
 (`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
@@ -118,7 +120,8 @@ class FollowUps:
         writing = {group_key(pod) for pod in assumed if pod is not None and pod.group}
         for claim in (state.claims[key] for key in state.guarded):
             pods = state.live_pods(claim)
-            if not pods or any(pod.node_name or state.groups.is_stuck(pod) for pod in pods):
+            binding = claim.reserved_for[-1] != GUARD  # kube-scheduler appends the pod
+            if binding or not pods or any(pod.node_name or state.groups.is_stuck(pod) for pod in pods):
                 yield _on(claim, Step.UNGUARD), 0.0
             elif not any(pod.nominated_node or group_key(pod) in writing for pod in pods):
                 yield _on(claim, Step.UNGUARD), PROOF_DELAY if all(map(_cannot_use, pods)) else GUARD_TIME

@@ -178,7 +178,7 @@ class ClaimWrite:
     reserved_for: Mapping[str, str]
     finalizers: tuple[str, ...] = ()
     guarded: bool = False
-    """Add the guard to ``status.reservedFor`` as well (:mod:`follow_ups`)."""
+    """Write a guard that stands for ``reserved_for`` (:mod:`follow_ups`)."""
 
 
 @dataclass(frozen=True, slots=True)

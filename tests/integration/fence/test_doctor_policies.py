@@ -9,7 +9,7 @@ from harness.operator import MERGE, Site, eventually, install, running
 from sharing_affinity.manifests import admission
 
 #: Their requests need the operator's account or a stored claim, or only get a warning.
-UNTRIED = {f"sharing-affinity-{name}" for name in ("operator-rules", "removal", "replaced-claims")}
+UNTRIED = {f"sharing-affinity-{name}" for name in ("guard", "operator-rules", "removal", "replaced-claims")}
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import pytest
 from harness import objects as o
 from harness.worlds import nics
 
-from sharing_affinity.api.marks import GUARD_ENTRY, WAKING_NODE
+from sharing_affinity.api.marks import GUARD_ENTRY, WAKING_NODE, guard_for
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.follow_ups import GUARD_TIME, MAX_WAKES
 from sharing_affinity.engine.types import Step
@@ -43,10 +43,13 @@ def placed(*more, **options):
     return w
 
 
-def guarded():
+POD = {"resource": "pods", "name": "pod", "uid": "uid-default-pod"}
+GUARDS = pytest.mark.parametrize("consumers", [[guard_for(POD)], [POD, GUARD_ENTRY]], ids=["now", "earlier"])
+
+
+def guarded(consumers):
     w = placed()
-    consumers = w.objects[("ResourceClaim", "default", "pod")]["status"]["reservedFor"]
-    edit(w, "ResourceClaim", reservedFor=[*consumers, GUARD_ENTRY])
+    edit(w, "ResourceClaim", reservedFor=consumers)
     return w
 
 
@@ -77,8 +80,22 @@ def test_a_mark_is_no_nomination():
     assert steps(w) == [Step.UNMARK]
 
 
-def test_a_guard_stays_while_the_pod_is_nominated():
-    w = guarded()
+@GUARDS
+def test_a_guarded_pod_is_woken(consumers):
+    w = guarded(consumers)
+    refuse(w, FULL)
+    assert steps(w) == [Step.NOMINATE]
+
+
+def test_a_guard_goes_at_once_when_kube_scheduler_has_reserved_the_claim():
+    w = guarded([guard_for(POD), POD])
+    edit(w, "Pod", nominatedNodeName="node-a")
+    assert steps(w, 1) == [Step.UNGUARD]
+
+
+@GUARDS
+def test_a_guard_stays_while_the_pod_is_nominated(consumers):
+    w = guarded(consumers)
     edit(w, "Pod", nominatedNodeName="node-a")
     refuse(w, FULL)
     assert steps(w, 300) == []
@@ -95,8 +112,9 @@ def test_a_guard_stays_while_the_pod_is_nominated():
         lambda w: refuse(w, ELSEWHERE),
     ],
 )
-def test_a_guard_goes_when_it_has_no_use(event):
-    w = guarded()
+@GUARDS
+def test_a_guard_goes_when_it_has_no_use(consumers, event):
+    w = guarded(consumers)
     event(w)
     assert Step.UNGUARD in steps(w)
 

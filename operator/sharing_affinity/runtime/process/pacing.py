@@ -67,6 +67,10 @@ class Pacer:
         if delay > 0:
             await asyncio.sleep(delay)
 
+    def overtake(self) -> None:
+        """Count a request that is sent at once. Later requests wait for it."""
+        self._bucket.reserve(self._clock())
+
 
 def backoff(random: Random, first: float = 0.5, limit: float = 30.0, factor: float = 2.0) -> Iterator[float]:
     """Endless delays in seconds: ``first``, doubled up to ``limit``, plus up to 50 % jitter."""

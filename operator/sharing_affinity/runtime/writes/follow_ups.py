@@ -34,8 +34,10 @@ async def follow_up(order: FollowUp, writer: Writer, ask: Ask) -> None:
                 for pod in (await _list(writer, PODS, order.namespace, order.name))["items"]:
                     await _unmark(order, writer, pod)
             case Step.UNGUARD:
-                claim = await writer.send(order.namespace, "GET", CLAIMS.item(order.namespace, order.name))
-                await writer.unguard(claim)
+                # A driver may be about to read the claim.
+                path = CLAIMS.item(order.namespace, order.name)
+                claim = await writer.send(order.namespace, "GET", path, urgent=True)
+                await writer.unguard(claim, urgent=True)
             case Step.CHECK:
                 if not await _is_at_rest(order, writer):
                     return

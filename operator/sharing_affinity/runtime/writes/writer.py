@@ -98,8 +98,8 @@ class Writer:
         status = prepared.get("status") or {}
         if status.get("allocation"):
             return Result(order.uid, Outcome.TAKEN)
-        consumers = [order.reserved_for, marks.GUARD_ENTRY] if order.guarded else [order.reserved_for]
-        changed = {**status, "allocation": order.allocation, "reservedFor": consumers}
+        consumer = marks.guard_for(order.reserved_for) if order.guarded else order.reserved_for
+        changed = {**status, "allocation": order.allocation, "reservedFor": [consumer]}
         tries = 0
 
         def put(within: float) -> Awaitable[Any]:
@@ -148,18 +148,34 @@ class Writer:
         changed) or `NoAnswerError`."""
         await self._drop_record(claim, list(claim["metadata"].get("finalizers") or ()))
 
-    async def unguard(self, claim: Mapping[str, Any]) -> Any:
-        """Remove the guard from this version of a claim, and return the claim. Raises as `send` does."""
+    async def unguard(self, claim: Mapping[str, Any], *, for_pod: bool = True, urgent: bool = False) -> Any:
+        """Remove the guard from this version of a claim, and return the claim. Raises as `send` does.
+
+        With ``for_pod``, the pod that the guard stands for takes its place.
+        """
         meta, status = claim["metadata"], claim.get("status") or {}
-        kept = [entry for entry in status.get("reservedFor") or () if entry["uid"] != marks.GUARD]
+        consumers = status.get("reservedFor") or []
+        kept = [entry for entry in consumers if entry["uid"] != marks.GUARD]
+        if kept == consumers:
+            return claim
+        if for_pod and "deletionTimestamp" not in meta:  # the API server lets none join such a claim
+            kept += marks.stood_for(consumers)
         path = CLAIMS.item(meta["namespace"], meta["name"], "status")
         body = {**claim, "status": {**status, "reservedFor": kept}}
-        return await self.send(meta["namespace"], "PUT", path, body=body)
+        return await self.send(meta["namespace"], "PUT", path, urgent=urgent, body=body)
 
-    async def send(self, namespace: str, method: str, path: str, **options: Any) -> Any:
-        """Send a request once, within the lease and the limits. Raises `ApiError` or `NoAnswerError`."""
-        async with self._slot(namespace):
-            await self._pacer.wait()
+    async def send(
+        self, namespace: str, method: str, path: str, *, urgent: bool = False, **options: Any
+    ) -> Any:
+        """Send a request once, within the lease and the limits. Raises `ApiError` or `NoAnswerError`.
+
+        An ``urgent`` request waits only for other urgent ones.
+        """
+        async with self._slot(f"{namespace}/urgent" if urgent else namespace):
+            if urgent:
+                self._pacer.overtake()
+            else:
+                await self._pacer.wait()
             within = min(self._timeout, self._budget())
             if within <= 0:
                 raise NoAnswerError("the lease does not cover a request now", sent=False)
