@@ -92,6 +92,8 @@ RELEASE = Component("release", GO_MODULES / "release", "0.22.1")
 TOOLS = (HELM, PROMETHEUS, RELEASE)
 # Karpenter with its kwok provider, which makes Node objects instead of machines. Only long tests need it.
 KARPENTER = Component("karpenter", GO_MODULES / "karpenter", "1.14.1", rename=(("kwok", "karpenter"),))
+# A DRA driver for network interfaces. Start it only through `harness.dranet`, which keeps it off cloud APIs.
+DRANET = Component("dranet", GO_MODULES / "dranet", "1.5.0")
 KIND = Component("kind", GO_MODULES / "kind", "0.33.0")
 # The release's binaries for Linux and their SHA-256; its node images. The release has no image of the patch
 # versions above, and none of 1.38.
