@@ -18,6 +18,7 @@ const usage = `usage: test pause            wait for SIGTERM, reaping children
        test sleep SECONDS    the same for at most SECONDS
        test env [NAME...]    print the environment, or these variables, sorted, as NAME=value
        test dial HOST:PORT   open a TCP connection within 5 seconds and say so
+       test links            print the names of the network interfaces
        test exit CODE        end with CODE`
 
 func main() {
@@ -42,6 +43,14 @@ func main() {
 			fail(err.Error())
 		}
 		fmt.Println("connected to", connection.RemoteAddr())
+	case command == "links" && len(arguments) == 1:
+		links, err := net.Interfaces()
+		if err != nil {
+			fail(err.Error())
+		}
+		for _, link := range links {
+			fmt.Println(link.Name)
+		}
 	case command == "exit" && len(arguments) == 2:
 		code, err := strconv.Atoi(arguments[1])
 		if err != nil {
