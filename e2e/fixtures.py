@@ -96,13 +96,22 @@ def own_control_plane(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 @pytest.fixture(scope="module")
 def control_plane_with_groups(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Like `control_plane`, with PodGroups, for the tests of one module; never an attached cluster."""
-    options = Options(
-        name=f"pytest-gang-{os.getpid()}",
-        nodes=0,
+    yield from _started(request, _with_groups("gang", nodes=0))
+
+
+@pytest.fixture(scope="module")
+def two_nodes_with_groups(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """Like `two_nodes`, with PodGroups, for the tests of one module; always a new `local` cluster."""
+    yield from _started(request, _with_groups("team", nodes=2))
+
+
+def _with_groups(word: str, nodes: int) -> Options:
+    return Options(
+        name=f"pytest-{word}-{os.getpid()}",
+        nodes=nodes,
         feature_gates="GenericWorkload=true,DRAWorkloadResourceClaims=true",
         runtime_config="scheduling.k8s.io/v1beta1=true",
     )
-    yield from _started(request, options)
 
 
 @pytest.fixture(scope="module")
@@ -147,7 +156,7 @@ def two_nodes(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 @pytest.fixture
 def namespace(request: pytest.FixtureRequest) -> Iterator[str]:
     """A fresh namespace on the cluster that the test uses; deleted afterwards."""
-    others = ("two_nodes", "control_plane_1_36", "control_plane_1_38")
+    others = ("two_nodes", "two_nodes_with_groups", "control_plane_1_36", "control_plane_1_38")
     chosen = next((name for name in others if name in request.fixturenames), "control_plane")
     cluster: Cluster = request.getfixturevalue(chosen)
     # Tests use the last part as a name. PyYAML would not quote 12e34567, which kubectl reads as a number.
