@@ -42,13 +42,20 @@ CONTAINERD = """\
 version = 3
 root = "{node}/containerd/root"
 state = "{node}/containerd/state"
-disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
+disabled_plugins = ["io.containerd.internal.v1.opt"]
 [grpc]
   address = "{socket}"
 [ttrpc]
   address = "{socket}.ttrpc"
 [plugins."io.containerd.shim.v1.manager"]
   socket_dir = "/run/containerd/s"
+# The socket is in the node's own /run. The default paths would start the host's plugins, and with the default
+# timeouts a busy machine starts pods without their network devices.
+[plugins."io.containerd.nri.v1.nri"]
+  plugin_path = "{node}/nri"
+  plugin_config_path = "{node}/nri"
+  plugin_registration_timeout = "60s"
+  plugin_request_timeout = "60s"
 [plugins."io.containerd.cri.v1.images"]
   snapshotter = "overlayfs"
   [plugins."io.containerd.cri.v1.images".registry]
