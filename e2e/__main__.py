@@ -38,6 +38,7 @@ def _parser() -> argparse.ArgumentParser:
         "--tools", action="store_true", help="helm and Prometheus as well: chart, alerts, dashboard"
     )
     building.add_argument("--karpenter", action="store_true", help="Karpenter as well, for long tests")
+    building.add_argument("--kueue", action="store_true", help="Kueue as well, for long tests")
     building.set_defaults(run=_build)
     starting = commands.add_parser("up", help="start a cluster")
     _common(starting)
@@ -82,6 +83,8 @@ def _build(args: argparse.Namespace) -> int:
         components += versions.TOOLS
     if args.karpenter:
         components.append(versions.KARPENTER)
+    if args.kueue:
+        components.append(versions.KUEUE)
     for folder in dict.fromkeys(build.ensure(*components)):
         print(folder)
     return 0

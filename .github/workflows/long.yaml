@@ -23,7 +23,7 @@ jobs:
         with:
           path: ~/.cache/dra-sharing-affinity
           key: long-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/versions.py', 'e2e/recipe.py', 'tests/oracle/**/go.*') }}
-          restore-keys: cluster-${{ runner.os }}-${{ runner.arch }}- # those of ci, which lack Kubernetes 1.38 and Karpenter
+          restore-keys: cluster-${{ runner.os }}-${{ runner.arch }}- # those of ci, which lack Kubernetes 1.38, Karpenter and Kueue
       - name: long tests and Kubernetes 1.38, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

@@ -26,7 +26,7 @@ def prepare(stages: set[str]) -> None:
     if "integration" in stages:
         build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
     if "long" in stages:
-        build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER)
+        build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER, versions.KUEUE)
     if local_nodes or "long" in stages:
         build.ensure(versions.DRANET)
     if local_nodes or "integration" in stages:
