@@ -24,7 +24,7 @@ async def find(client: Client, lease: str | None, *, quick: bool = False) -> Lea
     if lease == "":
         return None
     try:
-        return await leader_report.find(client, *await _locate(client, lease), quick=quick)
+        return await leader_report.find(client, *await locate(client, lease), quick=quick)
     except ApiError as error:
         if error.status != 403:
             raise
@@ -34,7 +34,7 @@ async def find(client: Client, lease: str | None, *, quick: bool = False) -> Lea
 async def options(client: Client) -> Options:
     """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
     try:
-        raw = await snapshot.get(client, LEASES.item(*await _locate(client, None)))
+        raw = await snapshot.get(client, LEASES.item(*await locate(client, None)))
     except ApiError as error:
         if error.status != 403:
             raise
@@ -61,7 +61,7 @@ def outage(leader: Leader | None) -> Finding | None:
     return Cause.LEADER_BLOCKED(leader=leader.identity, problem="; ".join(leader.obstacles))
 
 
-async def _locate(client: Client, lease: str | None) -> tuple[str, str]:
+async def locate(client: Client, lease: str | None) -> tuple[str, str]:
     """Find namespace and name of the Lease. A search by name would also find a Lease that a tenant made."""
     if lease:
         namespace, _, name = lease.partition("/")

@@ -1,8 +1,4 @@
-"""Reads what ``sharing-affinity doctor`` needs to judge autoscalers and node groups.
-
-Much of it is beyond the rights of most callers. The checks go on with what is visible, and one finding names
-the rest.
-"""
+"""Reads what ``sharing-affinity doctor`` needs to judge autoscalers and node groups."""
 
 from __future__ import annotations
 
@@ -11,12 +7,11 @@ from typing import Final
 from sharing_affinity.api import names, placeholders
 from sharing_affinity.checks.doctor import autoscalers, node_groups, scaling
 from sharing_affinity.checks.doctor.autoscalers import Json, labels
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
-from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.pools import Pool
-from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.checks.doctor.visible import Visible
+from sharing_affinity.checks.verdicts import OK, WRONG, Finding
+from sharing_affinity.engine import Options
+from sharing_affinity.runtime.kube import kinds
 from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.scaling.placeholder_writes import REMEDY
 
@@ -30,35 +25,9 @@ _NAMESPACE_LABELS: Final = {
 }
 
 
-class _Reader:
-    """Gives ``None`` for what the API server refuses, and remembers the resource."""
-
-    def __init__(self, client: Client) -> None:
-        self._client = client
-        self.unseen: list[str] = []
-
-    async def all(self, kind: Kind) -> list[Json] | None:
-        try:
-            # A caller without the right gets 403 also for a kind that does not exist.
-            if kind.optional and not kind.other_versions and not await snapshot.serves(self._client, kind):
-                return []
-            return list(await snapshot.read(self._client, (kind,)))
-        except ApiError:
-            self.unseen.append(kind.resource)
-            return None
-
-    async def named(self, kind: Kind, name: str, namespace: str = "") -> list[Json] | None:
-        try:
-            found = await snapshot.get(self._client, kind.item(namespace, name))
-        except ApiError:
-            self.unseen.append(f"{kind.resource}/{name}")
-            return None
-        return [found] if found else []
-
-
 async def check(client: Client, driver: str | None, options: Options) -> list[Finding]:
     """Check all node groups, and the nodes of one driver or of all."""
-    read = _Reader(client)
+    read = Visible(client)
     stored, nodes = await read.all(kinds.NODE_GROUPS), await read.all(kinds.NODES)
     found = autoscalers.detect(
         nodes or (),
@@ -70,7 +39,7 @@ async def check(client: Client, driver: str | None, options: Options) -> list[Fi
     if not found.found and not read.unseen:
         findings.append(Finding(scaling.CHECK, OK, "neither Karpenter nor Cluster Autoscaler was found"))
     elif found.found and stored is not None and nodes is not None:
-        pools = await _pools(read, driver, options)
+        pools = await read.pools(driver, options)
         if pools is not None:
             findings += scaling.check(found, nodes, pools, list(node_groups.working(stored)))
     if stored:
@@ -78,23 +47,10 @@ async def check(client: Client, driver: str | None, options: Options) -> list[Fi
         known = None if classes is None else [raw["metadata"]["name"] for raw in classes]
         findings += node_groups.check(stored, known, nodes or (), found)
     findings += await _component(read, needed=bool(stored))
-    if read.unseen:
-        unseen = f"not all was checked: cannot read {', '.join(read.unseen)}"
-        findings.append(Finding(scaling.CHECK, UNKNOWN, unseen, "bind ClusterRole sharing-affinity-admin"))
-    return findings
+    return findings + read.gaps(scaling.CHECK)
 
 
-async def _pools(read: _Reader, driver: str | None, options: Options) -> list[Pool] | None:
-    engine = Engine(options)
-    for kind in (kinds.SLICES, kinds.METADATA, kinds.DRIVERS, kinds.TAINT_RULES):
-        if (objects := await read.all(kind)) is None:
-            return None
-        for raw in objects:
-            engine.observe(Applied(raw))
-    return [pool for pool in engine.published()[1] if driver in (None, pool.driver)]
-
-
-async def _component(read: _Reader, *, needed: bool) -> list[Finding]:
+async def _component(read: Visible, *, needed: bool) -> list[Finding]:
     """Check the parts of manifests/components/autoscaling. The status of a group tells of the Role."""
     namespaces = await read.all(kinds.NAMESPACES)
     installed = any(_NAMESPACE_LABELS.items() <= labels(raw).items() for raw in namespaces or ())

@@ -65,7 +65,7 @@ def check(
     autoscalers: Autoscalers, nodes: Sequence[Json], pools: Iterable[Pool], working: Sequence[NodeGroup]
 ) -> Iterator[Finding]:
     """Check the nodes of the affinity pools. The ``working`` groups keep their nodes."""
-    shared = _by_node(pools)
+    shared = by_node(pools)
     managed = [
         (node, autoscaler)
         for node in nodes
@@ -98,7 +98,7 @@ def check(
         yield Finding(CHECK, UNKNOWN, f"{found} will not add the first node with shared devices", remedy)
 
 
-def _by_node(pools: Iterable[Pool]) -> dict[str, list[Pool]]:
+def by_node(pools: Iterable[Pool]) -> dict[str, list[Pool]]:
     found: dict[str, list[Pool]] = defaultdict(list)
     for pool in (pool for pool in pools if pool.affinity):
         for node in {entry.slice.node_name or entry.device.node_name for entry in pool.listed} - {""}:
