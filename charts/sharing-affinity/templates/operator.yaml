@@ -263,6 +263,30 @@ rules:
   - priorityclasses
   verbs:
   - get
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - localqueues.kueue.x-k8s.io
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resourceNames:
+  - kueue-manager-config
+  resources:
+  - configmaps
+  verbs:
+  - get
+- apiGroups:
+  - kueue.x-k8s.io
+  resources:
+  - resourceflavors
+  - topologies
+  - workloads
+  verbs:
+  - list
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

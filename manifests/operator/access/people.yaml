@@ -120,6 +120,18 @@ rules:
     resources: [priorityclasses]
     resourceNames: [sharing-affinity-placeholder]
     verbs: [get]
+  # Where Kueue runs, and which of its settings conflict with locks.
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [localqueues.kueue.x-k8s.io]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kueue-manager-config]
+    verbs: [get]
+  - apiGroups: [kueue.x-k8s.io]
+    resources: [resourceflavors, topologies, workloads]
+    verbs: [list]
 ---
 # For `drain` and `uncordon`. It is no part of sharing-affinity-admin, because it can end any pod: whoever may create a
 # DeviceTaintRule may also create one with the effect NoExecute, which ignores PodDisruptionBudgets.
