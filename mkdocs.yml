@@ -54,6 +54,7 @@ nav:
       - Capacity: capacity.md
       - Autoscaling: autoscaling.md
       - Extended resources: extended-resources.md
+      - Kueue: kueue.md
       - Drain a device: drain.md
       - Security: security.md
       - Limitations: limitations.md

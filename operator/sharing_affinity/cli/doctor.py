@@ -24,8 +24,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "doctor",
         help="check the installation and its drivers",
         description="Check the API server, the operator's leader and version, admission policies, webhook, "
-        "every driver, autoscalers and node groups, and the nodes' container runtimes. Policies and webhook "
-        "are tried with dry runs; nothing is changed. "
+        "every driver, autoscalers and node groups, Kueue, and the nodes' container runtimes. "
+        "Policies and webhook are tried with dry runs; nothing is changed. "
         "The example drivers also have 'affinity-driver doctor', which checks the node of a driver's pod.",
         epilog=_EPILOG,
     )

@@ -34,7 +34,7 @@ async def check(
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
     from sharing_affinity.checks import extended_resources
-    from sharing_affinity.checks.doctor import autoscaling, drivers, installation, policies
+    from sharing_affinity.checks.doctor import autoscaling, drivers, installation, kueue, policies
     from sharing_affinity.engine import Options
     from sharing_affinity.inspection import leadership
 
@@ -50,6 +50,7 @@ async def check(
     findings += await seen("drivers", drivers.drivers(client, driver, options))
     findings += await seen(extended_resources.CHECK, extended_resources.check(client))
     findings += await autoscaling.check(client, driver, options)
+    findings += await kueue.check(client, driver, lease, options)
     return findings + await seen("runtime", runtimes(client))
 
 
