@@ -72,6 +72,11 @@ class Cause(Enum):
         "create it in the pod's namespace; the pod waits for it",
         Actor.OWNER,
     )
+    MISSING_EXTENDED_TEMPLATE = (
+        "the operator has not created ResourceClaimTemplate {template} for an extended resource",
+        "read the pod's Event TemplateNotCreated, or run 'sharing-affinity doctor'",
+        Actor.ADMINISTRATOR,
+    )
     CLAIM_OVER_QUOTA = (
         "a ResourceQuota refuses the claim from ResourceClaimTemplate {template} ({problem})",
         "raise the quota, or wait until other claims of the namespace are gone; the next attempt can take "

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.runtime.kube import snapshot
@@ -51,7 +52,7 @@ def failure(pod: Pod, existing: set[str] | None, messages: Sequence[str]) -> Fin
     templates = _templates(pod)
     for template in templates.values():
         if existing is not None and template not in existing:
-            return Cause.MISSING_TEMPLATE(template=template)
+            return _missing(template)
     for found in filter(None, map(_MESSAGE.search, messages)):
         entry, problem = found.groups()
         if entry not in templates:
@@ -60,8 +61,13 @@ def failure(pod: Pod, existing: set[str] | None, messages: Sequence[str]) -> Fin
             cause = Cause.CLAIM_OVER_QUOTA if problem.startswith("exceeded quota") else Cause.CLAIM_REFUSED
             return cause(template=templates[entry], problem=problem)
         if existing is None:
-            return Cause.MISSING_TEMPLATE(template=templates[entry])
+            return _missing(templates[entry])
     return None
+
+
+def _missing(template: str) -> Finding:
+    cause = Cause.MISSING_EXTENDED_TEMPLATE if shape_of(template) else Cause.MISSING_TEMPLATE
+    return cause(template=template)
 
 
 def _templates(pod: Pod) -> dict[str, str]:

@@ -29,3 +29,10 @@ OVER_QUOTA = Cause.CLAIM_OVER_QUOTA(template="gpus", problem=QUOTA)
 )
 def test_the_newest_event_counts_that_can_still_be_true(templates, messages, expected):
     assert failure(parse_pod(o.pod("p", resourceClaims=ENTRIES)), templates, messages) == expected
+
+
+@pytest.mark.parametrize("templates", [set(), None])
+def test_the_owner_is_not_asked_to_create_a_template_of_the_operator(templates):
+    name = "extended-1.gpu.example.com"
+    pod = parse_pod(o.pod("p", resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": name}]))
+    assert failure(pod, templates, [MISSING]) == Cause.MISSING_EXTENDED_TEMPLATE(template=name)
