@@ -15,7 +15,7 @@ from typing import Any, Protocol, TypeVar
 
 import yaml
 
-from e2e import paths, pki
+from e2e import paths, pki, thrift
 from e2e.api import STRATEGIC_PATCH, ApiClient
 from e2e.errors import ApiError, ClusterError
 
@@ -279,21 +279,27 @@ class Cluster:
         self.backend.down()
 
 
-def wait_for(what: str, probe: Callable[[], T | None], seconds: float = PATIENCE, pause: float = 0.05) -> T:
+def wait_for(
+    what: str, probe: Callable[[], T | None], seconds: float = PATIENCE, pause: float | None = None
+) -> T:
     """Call `probe` until it returns something true; `ClusterError` naming `what` after `seconds`.
 
     Refused connections, API errors and parts of an object that are missing count as "not yet".
     """
     __tracebackhide__ = True  # pytest shows the test's line and the message
-    deadline = time.monotonic() + seconds
+    first = time.monotonic()
     last: Exception | None = None
     while True:
+        began = time.monotonic()
         try:
             if result := probe():
                 return result
         except (OSError, ApiError, LookupError) as error:
             last = error
-        if time.monotonic() > deadline:
+        if time.monotonic() > first + seconds:
             problem = f"timed out after {seconds:g} s: {what}"
             raise ClusterError(f"{problem} ({type(last).__name__}: {last})" if last else problem)
-        time.sleep(pause)
+        if pause is None:
+            thrift.pause(first, began)
+        else:
+            time.sleep(pause)

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from e2e import backends, diagnosis, interrupts, local, paths
+from e2e import backends, diagnosis, interrupts, local, paths, thrift
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import ApiError, ClusterError
@@ -63,6 +63,14 @@ def _started(request: pytest.FixtureRequest, options: Options, backend: str = "l
         cluster.down()
         if logs:  # a worker of pytest-xdist has no summary, but its warnings reach the terminal
             warnings.warn(f"logs, pods and events: {logs}", stacklevel=1)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Cluster tests run side by side, except the long ones."""
+    markers = {marker.name for marker in item.iter_markers()}
+    side_by_side = "long" not in markers and markers & {"differential", "integration", "e2e", "faults"}
+    os.environ[thrift.VARIABLE] = "1" if side_by_side else "0"
 
 
 @pytest.hookimpl(wrapper=True)

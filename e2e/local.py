@@ -32,6 +32,7 @@ from e2e import (
     probe,
     processes,
     state,
+    thrift,
     versions,
 )
 from e2e.cluster import Cluster, NodePaths, wait_for
@@ -101,6 +102,7 @@ class LocalBackend:
     def spawn(self, component: str) -> None:
         """Start a component from its recorded command line, without waiting for anything."""
         env = processes.environment(self._folder, component, self._tools.search)
+        env |= thrift.environment(component)
         inside = next((s.name for s in self._state.nodes if component in node.daemons(s.name)), None)
         process = processes.spawn(
             [*self._prefix(inside), *self._command(component)], env, self._log(component)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import json
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,6 +11,7 @@ from typing import Any
 import pytest
 from harness.background import Background
 from harness.history import History, subnet_of
+from harness.operator import answer
 from harness.pods import Pods
 
 from e2e import product, revisions
@@ -152,5 +152,5 @@ def running_images(cluster: Cluster) -> set[str]:
 
 
 def locks(cluster: Cluster) -> dict[str, Any]:
-    pools = json.loads(product.command(cluster, "locks", "-o", "json"))["pools"]
+    pools = answer(cluster, "locks")["pools"]
     return {d["device"]: d["lock"] for p in pools for d in p["devices"] if d["state"] == "Locked"}

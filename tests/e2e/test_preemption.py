@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from harness.operator import STEADY_LEASE
+from harness.operator import STEADY_LEASE, answer
 from harness.scene import SETTLE, Scene, start_driver
 
 from e2e import demo, images, product
@@ -137,6 +137,6 @@ def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
     assert "claim refused" not in in_driver(scene, "logs")
 
     def won():
-        return json.loads(product.command(scene.cluster, "capacity", "-o", "json"))["repacked"]
+        return answer(scene.cluster, "capacity")["repacked"]
 
     wait_for("capacity shows what was won", lambda: won() == {"devices": 1, "moves": 2})

@@ -7,7 +7,6 @@ import json
 import re
 import signal
 import subprocess
-import sys
 import threading
 import time
 import urllib.error
@@ -18,8 +17,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from e2e import thrift
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
+from harness import forks
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 
 ROOT = Path(__file__).parents[2]
@@ -40,6 +41,8 @@ SUBNET = {
 STEADY_LEASE = ("--lease-duration", "15", "--renew-deadline", "10", "--retry-period", "0.25")
 #: For a leader whose lease has to expire.
 QUICK_LEASE = ("--lease-duration", "4", "--renew-deadline", "3", "--retry-period", "0.25")
+#: For an operator that gets a right later: it tries a forbidden list again after 12 s instead of 60.
+QUICK_RETRY = ("--watch-silence", "10", "--stale-after", "20")
 
 Json = dict[str, Any]
 
@@ -47,10 +50,21 @@ Json = dict[str, Any]
 def install(cluster: Cluster) -> Path:
     """Apply the manifests without the Deployment, and return a kubeconfig of the operator's
     ServiceAccount."""
+    before = _policies(cluster)
     cluster.kubectl(
         "apply", "--server-side", "--force-conflicts", "-k", str(ROOT / "manifests/overlays/local")
     )
+    if _policies(cluster) != before:
+        time.sleep(1.5)  # the API server looks for changed policies once a second, and a fork starts sooner
     return cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)
+
+
+def _policies(cluster: Cluster) -> set[tuple[str, int]]:
+    root = "/apis/admissionregistration.k8s.io/v1/validatingadmission"
+    found = (
+        one for end in ("policies", "policybindings") for one in cluster.request("GET", root + end)["items"]
+    )
+    return {(one["metadata"]["uid"], one["metadata"]["generation"]) for one in found}
 
 
 def account(cluster: Cluster, namespace: str, name: str, *rules: Json) -> Path:
@@ -73,8 +87,15 @@ def account(cluster: Cluster, namespace: str, name: str, *rules: Json) -> Path:
 
 def command(kubeconfig: Path, *argv: str) -> subprocess.CompletedProcess[str]:
     """Run ``sharing-affinity ARGV`` against a cluster, to its end."""
-    program = (sys.executable, "-m", "sharing_affinity", *argv, "--kubeconfig", str(kubeconfig))
-    return subprocess.run(program, capture_output=True, text=True, timeout=240)
+    return forks.run([*map(str, argv), "--kubeconfig", str(kubeconfig)], timeout=240)
+
+
+def answer(cluster: Cluster, *argv: str) -> Json:
+    """The JSON output of a command of the administrator, which has to succeed."""
+    done = command(cluster.kubeconfig, *argv, "-o", "json")
+    assert done.returncode == 0, done.stderr
+    content: Json = json.loads(done.stdout)
+    return content
 
 
 class Program:
@@ -85,11 +106,10 @@ class Program:
         self.port = 0
         """Of the probes."""
         argv = [
-            *wrapper, sys.executable, "-m", "sharing_affinity", command,
-            "--kubeconfig", str(kubeconfig), "--namespace", SYSTEM,
+            command, "--kubeconfig", str(kubeconfig), "--namespace", SYSTEM,
             "--http", "127.0.0.1:0", "--log-format", "json", "--log-level", "debug", *flags,
         ]  # fmt: skip
-        self.process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.process = forks.start([*map(str, argv)], wrapper)
         threading.Thread(target=self._read, daemon=True).start()
 
     def _read(self) -> None:
@@ -170,15 +190,16 @@ def eventually(
 
     Parts of an object that are missing count as "not yet".
     """
-    deadline = time.monotonic() + seconds
+    first = time.monotonic()
     while True:
+        began = time.monotonic()
         if process is not None and process.process.poll() is not None:
             raise AssertionError(f"the operator ended while waiting for {what}:\n{process.log[-5000:]}")
         with suppress(LookupError):
             if found := probe():
                 return found
-        assert time.monotonic() < deadline, f"timed out after {seconds} s waiting for {what}"
-        time.sleep(0.05)
+        assert time.monotonic() < first + seconds, f"timed out after {seconds} s waiting for {what}"
+        thrift.pause(first, began)
 
 
 class Site:
@@ -411,6 +432,14 @@ class Site:
     def until_bound(self, *pods: str, seconds: float = PATIENCE) -> None:
         """Wait until these pods have nodes."""
         eventually(f"{', '.join(pods)} to be bound", lambda: all(map(self.node_of, pods)), seconds)
+
+    def until_later_turn(self) -> None:
+        """Wait until the operator has refused a new pod. By then it has seen all earlier pods and claims."""
+        name = f"turn-{uuid.uuid4().hex[:8]}"
+        self.run(name, nodeSelector={"kubernetes.io/hostname": "none"})
+        eventually("a later turn of the operator", lambda: self.condition_of(name))
+        self.delete_pod(name)
+        self.delete_claim(name)
 
     def gone(self, pod: str) -> bool:
         try:

@@ -1,12 +1,12 @@
 """Pods with the mock NIC on real nodes, as their containers and the command line see them."""
 
-import json
 from dataclasses import dataclass
 from typing import Any
 
 from e2e import demo, images, product
 from e2e.cluster import Cluster, NodePaths, wait_for
 from e2e.installation import AsPods
+from harness.operator import answer
 
 SETTLE = "--fence-settle=1"
 
@@ -73,7 +73,7 @@ class Scene:
 
     def locks(self) -> dict[str, tuple[str, dict[str, str] | None, int]]:
         """State, lock and number of holders of each device, as `sharing-affinity locks` tells them."""
-        pools = json.loads(product.command(self.cluster, "locks", "-o", "json"))["pools"]
+        pools = answer(self.cluster, "locks")["pools"]
         (pool,) = (p for p in pools if p["driver"] == product.NIC_DRIVER and p["pool"] == self.node.name)
         return {d["device"]: (d["state"], d["lock"], len(d["holders"])) for d in pool["devices"]}
 

@@ -97,7 +97,8 @@ def test_beta_device_taint_rules_fence_a_driver() -> None:
         cluster.kubectl("delete", "-k", str(ROOT / "manifests/policies"))
         assert command(cluster.kubeconfig, "cleanup", "--yes").returncode == 1
         cluster.kubectl("delete", driver, "--cascade=orphan")
-        assert command(cluster.kubeconfig, "cleanup", "--yes").returncode == 0
+        # The deleted policies hold for another second.
+        eventually("cleanup", lambda: command(cluster.kubeconfig, "cleanup", "--yes").returncode == 0)
         site.until_bound("c")
     finally:
         cluster.down()

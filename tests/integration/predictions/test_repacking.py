@@ -3,9 +3,7 @@
 import json
 
 import pytest
-from harness.operator import eventually, running
-
-from e2e import product
+from harness.operator import answer, eventually, running
 
 pytestmark = pytest.mark.integration
 
@@ -22,10 +20,6 @@ def machines(stage):
         stage.nics(stage.node(name, allocatable={"cpu": "8"}), ["eth1"])
 
 
-def answer(stage, *command):
-    return json.loads(product.command(stage.cluster, *command, "-o", "json"))
-
-
 def test_a_new_leader_finishes_the_moves_that_simulate_has_predicted(stage, operate, tmp_path):
     machines(stage)
     with operate() as operator:
@@ -40,7 +34,7 @@ def test_a_new_leader_finishes_the_moves_that_simulate_has_predicted(stage, oper
         }
         (file := tmp_path / "waiter.json").write_text(json.dumps(pod))
         what_if = ("simulate", "--cluster", "-n", stage.namespace, "-f", str(file), "--repack=true")
-        moves = eventually("a healthy service", lambda: answer(stage, *what_if)["moves"])
+        moves = eventually("a healthy service", lambda: answer(stage.cluster, *what_if)["moves"])
         eventually("the surplus", lambda: operator.metric("surplus_devices", f'driver="{stage.driver}"') == 2)
         stage.ending = False
         stage.add("waiter", "w")
