@@ -1,7 +1,7 @@
 """A pytest plugin that selects tests by stage, groups them for pytest-xdist, and records their results.
 
-Each worker has its own clusters. Tests of one stage that share a cluster stay on one worker, in the order of
-their files. So a test meets the same leftovers in every run. All other files go to the next free worker.
+Tests that share a cluster form groups. One worker runs a group in the order of its files, and takes its
+clusters down at the end. So a test meets the same leftovers in every run. Each other file is a group too.
 """
 
 from __future__ import annotations
@@ -19,6 +19,9 @@ MARKED = ("long", "faults", "e2e", "differential", "integration")
 SHARED_CLUSTERS = ("control_plane", "control_plane_1_36", "control_plane_1_38")
 #: The groups with a shared cluster are the longest, so they start first.
 LONGEST = ("e2e", "integration", "faults")
+#: With more files on one control plane, a single worker would decide the time of the whole run.
+MOST_FILES = 30
+ENDS_CLUSTERS = pytest.StashKey[bool]()
 
 
 def stage_of(item: pytest.Item) -> str:
@@ -36,15 +39,18 @@ def groups(items: list[pytest.Item]) -> dict[str, list[pytest.Item]]:
     """Return the tests that one worker runs together, in the order in which the groups start."""
     sharing = {(item.path, stage_of(item)) for item in items if shares_a_cluster(item)}
     found: dict[str, list[pytest.Item]] = {name: [] for name in LONGEST}
+    alone: dict[str, list[pytest.Item]] = {}
+    files: dict[str, dict[Path, int]] = {}
     for item in items:
         if item.get_closest_marker("e2e"):  # some compare the host's network before and after a cluster
-            name = "e2e"
+            found["e2e"].append(item)
         elif (item.path, stage_of(item)) in sharing:
-            name = stage_of(item)
+            numbers = files.setdefault(stage_of(item), {})
+            part = numbers.setdefault(item.path, len(numbers)) // MOST_FILES
+            found.setdefault(f"{stage_of(item)}{part or ''}", []).append(item)
         else:
-            name = item.nodeid.partition("::")[0]
-        found.setdefault(name, []).append(item)
-    return found
+            alone.setdefault(item.nodeid.partition("::")[0], []).append(item)
+    return found | alone
 
 
 @dataclass(eq=False)
@@ -91,3 +97,14 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.user_properties.append(("stage", stage_of(item)))
     if hasattr(config, "workerinput"):
         items[:] = [item for members in grouped.values() for item in members]
+        for members in grouped.values():
+            if any(item.get_closest_marker("e2e") or shares_a_cluster(item) for item in members):
+                members[-1].stash[ENDS_CLUSTERS] = True
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> object:
+    if nextitem is not None and ENDS_CLUSTERS in item.stash:
+        # Idle clusters cost CPU time. Without a next test, pytest ends the fixtures of the session.
+        return item.ihook.pytest_runtest_protocol(item=item, nextitem=None)
+    return None
