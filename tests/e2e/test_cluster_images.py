@@ -65,7 +65,7 @@ def test_driver_runs_as_the_daemonset_of_the_manifests(two_nodes: Cluster) -> No
         assert _identities(two_nodes) == before
     finally:
         two_nodes.kubectl("delete", "--kustomize", kustomization, "--wait", timeout=120)
-        wait_for("no slices", lambda: not _slices(two_nodes))
+        two_nodes.kubectl("delete", "resourceslices", "--all")  # the kubelet would take half a minute
 
 
 def _slices(cluster: Cluster) -> list[dict[str, Any]]:

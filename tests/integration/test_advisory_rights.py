@@ -7,7 +7,7 @@ import json
 import pytest
 from harness import volumes as v
 from harness.health import doctor
-from harness.operator import ACCOUNT, MERGE, RBAC, Site, command, eventually, install, running
+from harness.operator import ACCOUNT, MERGE, QUICK_RETRY, RBAC, Site, command, eventually, install, running
 
 from sharing_affinity.runtime.kube.kinds import ADVISORY
 
@@ -41,7 +41,7 @@ def test_the_operator_allocates_and_follows_its_rights(own_control_plane, back_a
         return doctor(cluster.kubeconfig)["wrong"].get("role", "")
 
     grant(cluster, ACCOUNT, "get")
-    with running(kubeconfig) as operator:
+    with running(kubeconfig, "--fence-settle=0", *QUICK_RETRY) as operator:
         run("blind")
         eventually("the allocation", lambda: site.allocation("blind"))
         assert operator.said("list storageclasses.storage.k8s.io") == 1

@@ -7,7 +7,7 @@ import json
 import pytest
 from harness import objects as o
 from harness.health import doctor
-from harness.operator import ACCOUNT, MERGE, RBAC, Site, command, eventually, install, running
+from harness.operator import ACCOUNT, MERGE, QUICK_RETRY, RBAC, Site, command, eventually, install, running
 from harness.placeholders import COMPONENT, GROUPS, PODS, allow, deployment, node_group, pods_of
 
 from e2e.cluster import wait_for
@@ -109,7 +109,7 @@ def test_definition_and_rights_can_come_after_the_upgrade(own_control_plane, orp
     cluster.request("PATCH", role, {"rules": rules}, content_type=MERGE)
     site.publish(node := site.node("n1", labels={"pool": "nics"}))
 
-    with running(kubeconfig, "--fence-settle=0.2") as operator:
+    with running(kubeconfig, "--fence-settle=0.2", *QUICK_RETRY) as operator:
         site.run("holder")
         site.until_bound("holder")
         assert doctor(cluster.kubeconfig)["wrong"] == {}

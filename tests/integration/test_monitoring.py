@@ -50,7 +50,7 @@ def life(cluster: Cluster, namespace: str) -> str:
     kubeconfig = operator.install(cluster)
     site = Site(cluster, namespace)
     try:
-        with operator.running(kubeconfig) as process:
+        with operator.running(kubeconfig, "--fence-settle=0") as process:
             site.publish(site.node("n1"), devices=("eth1",), slots=4)
             site.run("first", "a")
             eventually("placement", lambda: site.node_of("first"), process=process)

@@ -66,7 +66,7 @@ def test_a_recipe_separates_what_kube_scheduler_mixes(own_control_plane, recipe)
     assert all(control.values())
     assert mixed_devices(recipe, control)
 
-    with running(install(cluster), "--fence-settle=2") as operator:
+    with running(install(cluster), "--fence-settle=2", "--cool-down=2") as operator:
         cluster.apply(*recipes.objects(recipe, "SharingAffinityDriver"))
         eventually("the drivers to be ready", lambda: are_ready(cluster), process=operator)
         places = play(cluster, recipe)
