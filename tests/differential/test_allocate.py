@@ -34,7 +34,9 @@ pytestmark = pytest.mark.differential
 JSON = dict[str, Any]
 
 VERSION = parse_kubernetes_version(oracle.MINOR)
-SCENARIOS = int(os.environ.get("ALLOCATE_SCENARIOS", "3000"))
+MANY = 3000
+#: The stage 1.38 is a long one.
+SCENARIOS = int(os.environ.get("ALLOCATE_SCENARIOS", MANY if VERSION >= V1_38 else 1000))
 FIRST_SEED = int(os.environ.get("ALLOCATE_SEED", "1"))
 FEATURES = (
     "All", "admin", "binding conditions", "capacity request", "class config", "class selector", "config",
@@ -142,10 +144,19 @@ def go() -> Iterator[Any]:
 
 
 def test_same_allocations_as_upstream(go: Any) -> None:
+    compare(go, SCENARIOS)
+
+
+@pytest.mark.long
+def test_many_allocations_are_the_same_as_upstream(go: Any) -> None:
+    compare(go, MANY)
+
+
+def compare(go: Any, count: int) -> None:
     ours = Ours()
     mix: Counter[str] = Counter()
-    seeds = range(FIRST_SEED, FIRST_SEED + SCENARIOS)
-    for start in range(0, SCENARIOS, 200):
+    seeds = range(FIRST_SEED, FIRST_SEED + count)
+    for start in range(0, count, 200):
         batch = seeds[start : start + 200]
         scenarios = [generate(seed, VERSION >= V1_38) for seed in batch]
         answers = go.ask_all([for_go(scenario, VERSION >= V1_38) for scenario in scenarios])
@@ -166,21 +177,21 @@ def test_same_allocations_as_upstream(go: Any) -> None:
             mix["allocated" if allocated else "not allocated"] += 1
             mix["backtracked"] += ours.backtracked
             mix.update(scenario.features)
-    report(mix)
-    if SCENARIOS >= 1000:
-        check(mix)
+    report(mix, count)
+    if count >= 1000:
+        check(mix, count)
 
 
-def report(mix: Counter[str]) -> None:
-    print(f"\n{SCENARIOS} scenarios from seed {FIRST_SEED}, no difference; share of scenarios with:")
+def report(mix: Counter[str], count: int) -> None:
+    print(f"\n{count} scenarios from seed {FIRST_SEED}, no difference; share of scenarios with:")
     for name, number in sorted(mix.items()):
-        print(f"  {name:22} {number / SCENARIOS:6.1%}")
+        print(f"  {name:22} {number / count:6.1%}")
 
 
-def check(mix: Counter[str]) -> None:
-    assert mix["allocated"] >= 0.4 * SCENARIOS
-    assert mix["not allocated"] >= 0.2 * SCENARIOS
-    assert mix["given up"] <= 0.001 * SCENARIOS
-    assert mix["backtracked"] >= 0.15 * SCENARIOS
+def check(mix: Counter[str], count: int) -> None:
+    assert mix["allocated"] >= 0.4 * count
+    assert mix["not allocated"] >= 0.2 * count
+    assert mix["given up"] <= 0.001 * count
+    assert mix["backtracked"] >= 0.15 * count
     for feature in FEATURES:
-        assert mix[feature] >= 0.05 * SCENARIOS, feature
+        assert mix[feature] >= 0.05 * count, feature

@@ -26,8 +26,9 @@ from sharing_affinity.runtime.reporting.conditions import find
 
 pytestmark = [pytest.mark.integration, pytest.mark.faults]
 
-QUICK_SEEDS, QUICK_ROUNDS, ROUNDS = 15, 2, 4
-"""Seeds of every CI run, which are short so that all of them fit its time, and rounds of faults of a seed."""
+QUICK_SEEDS = (1, 2, 3, 6, 8, 9, 12)
+"""The seeds of every CI run. They draw every fault of a write, and every moment of a kill."""
+QUICK_ROUNDS, ROUNDS = 2, 4
 SLOTS = 3
 SUBNETS = "abc"
 FLAGS = (
@@ -67,7 +68,8 @@ KINDS = ["/resourceclaims", "/pods", "/resourceslices", "/sharingaffinityslices"
 def seeds() -> list[Any]:
     long = (pytest.mark.long,)
     return [
-        pytest.param(seed, id=f"seed-{seed}", marks=() if seed < QUICK_SEEDS else long) for seed in range(200)
+        pytest.param(seed, id=f"seed-{seed}", marks=() if seed in QUICK_SEEDS else long)
+        for seed in range(200)
     ]
 
 
@@ -183,7 +185,7 @@ def test_random_faults_never_break_a_lock(
         replicas.fill()
         eventually("a leader", replicas.leader)
         workload = Workload(site, chance)
-        for _ in range(QUICK_ROUNDS if seed < QUICK_SEEDS else ROUNDS):
+        for _ in range(QUICK_ROUNDS if seed in QUICK_SEEDS else ROUNDS):
             draw_faults(proxy, chance)
             for _ in range(chance.randint(4, 10)):
                 workload.step()

@@ -19,6 +19,7 @@ from e2e.product import LEASE
 pytestmark = [pytest.mark.integration, pytest.mark.faults]
 
 FAST = (*QUICK_LEASE, "--fence-settle", "0", "--cool-down", "1", "--exclusion", "1")
+ALONE = ("--no-leader-elect",)
 NAMESPACE = "t-restored"
 
 
@@ -46,8 +47,15 @@ def ended(*processes: Process) -> None:
         assert process.said("the API server went back to an earlier state")
 
 
-@pytest.mark.parametrize("flags", [BUMPED, ()], ids=["bumped", "plain"])
-@pytest.mark.parametrize("options", [(), ("--no-leader-elect",)], ids=["elected", "alone"])
+@pytest.mark.parametrize(
+    ("options", "flags"),
+    [
+        pytest.param((), BUMPED, id="elected-bumped"),
+        pytest.param((), (), id="elected-plain", marks=pytest.mark.long),
+        pytest.param(ALONE, BUMPED, id="alone-bumped", marks=pytest.mark.long),
+        pytest.param(ALONE, (), id="alone-plain"),
+    ],
+)
 def test_no_device_is_allocated_by_an_outdated_state_after_a_restore(
     own_control_plane: Cluster, site: Site, tmp_path: Path, flags: tuple[str, ...], options: tuple[str, ...]
 ) -> None:

@@ -120,18 +120,19 @@ def life(cluster, plural, body):
     return seen
 
 
-def test_valid_claims_of_every_shape_pass(servers):
+@pytest.mark.parametrize("count", [40, pytest.param(120, marks=pytest.mark.long)])
+def test_valid_claims_of_every_shape_pass(servers, count):
     random = Random(5981)
     specs = [
         {},
         {"devices": {}},
         {"devices": {"requests": []}},
         largest(),
-        *(spec(random) for _ in range(120)),
+        *(spec(random) for _ in range(count)),
     ]
     whole = 0
     for number, content in enumerate(specs):
-        name = {"name": f"c{number}"}
+        name = {"name": f"c{count}-{number}"}
         for plural, body in (
             ("resourceclaims", {"metadata": name | metadata(random), "spec": content}),
             (

@@ -23,7 +23,9 @@ REMOVE = "kubectl delete -k manifests/policies"
 
 
 @pytest.mark.parametrize(
-    ("install", "roll_back"), [(APPLY, APPLY), (UPGRADE, f"helm rollback {HELM}")], ids=["kubectl", "helm"]
+    ("install", "roll_back"),
+    [(APPLY, APPLY), pytest.param(UPGRADE, f"helm rollback {HELM}", marks=pytest.mark.long)],
+    ids=["kubectl", "helm"],
 )
 def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, roll_back):
     cluster, old = own_control_plane, revisions.extract(WITH_CONFIG_MAP, tmp_path)
@@ -33,10 +35,9 @@ def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, 
     def change_to(tree, script):
         run(script, checkout=tree)
         operator.close()
-        kubeconfig, code = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT), f"PYTHONPATH={tree}/operator"
-        operator.enter_context(
-            running(kubeconfig, "--fence-settle=1", "--cool-down=1", wrapper=("env", code))
-        )
+        kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)
+        code = () if tree == ROOT else ("env", f"PYTHONPATH={tree}/operator")
+        operator.enter_context(running(kubeconfig, "--fence-settle=1", "--cool-down=1", wrapper=code))
 
     def adopt(name):
         cluster.kubectl("create", "namespace", name)
