@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tempfile
+import threading
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -13,7 +14,7 @@ from typing import Any
 
 from affinity_driver.driver import Driver, DriverOptions
 from affinity_driver.kube import KubeClient, Login
-from e2e.cluster import Cluster
+from e2e.cluster import PATIENCE, Cluster
 from e2e.product import DRIVER_NAMESPACE
 from harness.admission import write_past_the_fence
 from harness.kubelet import KubeletClient
@@ -197,6 +198,22 @@ def on_a_node(cluster: Cluster, namespace: str, **changes: Any) -> Iterator[Node
         yield made
         made.stop()
     cluster.request("DELETE", f"/api/v1/nodes/{node}")
+
+
+def publish_again(driver: Driver) -> None:
+    """Wait for a pass of the publisher that begins after this call."""
+    loop, done = driver._publisher.loop, threading.Event()
+    sync = loop.sync
+
+    def once() -> float:
+        pause = sync()
+        loop.sync = sync
+        done.set()
+        return pause
+
+    loop.sync = once
+    loop.wake()
+    assert done.wait(PATIENCE), "the publisher has made no pass"
 
 
 def pool_objects(

@@ -1,12 +1,11 @@
 """The control plane alone: what tests rely on when they ask for `control_plane`."""
 
 import os
-import time
 import uuid
 
 import pytest
 
-from e2e import local, paths
+from e2e import local, paths, processes
 from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError, ClusterError
@@ -96,7 +95,7 @@ def test_a_stopped_scheduler_binds_nothing_until_started(control_plane: Cluster,
         "POST", f"/api/v1/namespaces/{namespace}/pods", _pod("p", {"kubernetes.io/hostname": node})
     )
     path = f"/api/v1/namespaces/{namespace}/pods/p"
-    time.sleep(1)
+    assert "scheduler" not in {process.component for process in processes.find(control_plane.folder)}
     assert "nodeName" not in control_plane.request("GET", path)["spec"]
     control_plane.start("scheduler")
     wait_for("pod bound", lambda: control_plane.request("GET", path)["spec"].get("nodeName"))

@@ -133,6 +133,7 @@ def test_allocations_are_kept_while_kube_scheduler_is_down(
             site.run(pod)
         eventually("all allocations", lambda: all(map(site.allocation, pods)))
         time.sleep(3 * GRACE)
+        site.until_later_turn()
         assert taken_back(history) == []
     finally:
         control_plane.start("scheduler")

@@ -10,7 +10,16 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from harness.nic import DRIVER, SLICES, RunningDriver, driver_options, nic_claim, pool_objects, running
+from harness.nic import (
+    DRIVER,
+    SLICES,
+    RunningDriver,
+    driver_options,
+    nic_claim,
+    pool_objects,
+    publish_again,
+    running,
+)
 
 from affinity_driver.publish.publisher import CALM_RENEWALS
 from affinity_driver.state.prepared import Phase
@@ -65,10 +74,9 @@ def test_dropped_fields_are_reported_and_not_written_repeatedly(
         assert "allowMultipleAllocations" in text
         assert "feature gate DRAConsumableCapacity seems to be off" in text
         wait_for("the condition", lambda: pool_objects(cluster, node)[1][0]["status"]["conditions"])
-        time.sleep(1)
+        publish_again(made.driver)
         before = pool_objects(cluster, node)
-        made.driver._publisher.loop.wake()
-        time.sleep(1.5)
+        publish_again(made.driver)
         assert pool_objects(cluster, node) == before
         labels = {"driver": DRIVER, "resource": "resourceslices"}
         dropped = made.driver.metrics.registry.get_sample_value(

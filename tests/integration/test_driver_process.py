@@ -11,11 +11,12 @@ import urllib.error
 import urllib.request
 import uuid
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
+from harness.background import Background
 from harness.kubelet import KubeletClient
 from harness.nic import allocate, create_claim, nic_claim, pool_objects
 
@@ -207,10 +208,11 @@ class TestUpgrade:
                 assert again.prepare(late)[late["metadata"]["uid"]].error == ""
                 assert again.unprepare(late) == {late["metadata"]["uid"]: ""}
                 again.close()
-                started = time.monotonic()
                 new.send_signal(signal.SIGTERM)
                 assert new.wait(60) == 0
-                assert time.monotonic() - started < 8, "nobody takes over, so nothing is waited for"
+                assert (root / "log").read_text().count("another process takes over") == 1, (
+                    "only the old one waits"
+                )
         left = {path.name for path in (root / "plugins" / "nic.sharingaffinity.dev").iterdir()}
         assert left == {"checkpoint.json", "hardware", "serialize.lock"}
 
@@ -253,7 +255,15 @@ class TestFpga:
         return allocate(cluster, create_claim(cluster, namespace, name, [config]), node, device, driver=FPGA)
 
     def test_slow_programming(self, control_plane: Cluster, namespace: str, root: Path, node: str) -> None:
-        with process(control_plane, root, node, "fpga", "--program-seconds=10", "--no-publish"):
+        def loaded(_=0):
+            """When the bitstream was written."""
+            with suppress(FileNotFoundError):
+                return (root / "plugins" / FPGA / "hardware" / "fpga0.json").stat().st_mtime_ns
+
+        with (
+            process(control_plane, root, node, "fpga", "--program-seconds=10", "--no-publish"),
+            Background("loads", loaded, pause=0.05) as loads,
+        ):
             kubelet = KubeletClient(root / "plugins_registry")
             kubelet.register()
             slow = self.claim(control_plane, namespace, node, "fpga0", "x")
@@ -262,16 +272,15 @@ class TestFpga:
             uids = [body["metadata"]["uid"] for body in (slow, same, other)]
             assert "still in progress" in kubelet.prepare(slow, timeout=4)[uids[0]].error
             assert "in use with another bitstream" in kubelet.prepare(other)[uids[2]].error
-            started = time.monotonic()
             assert kubelet.prepare(same)[uids[1]].error == ""
             assert kubelet.prepare(slow)[uids[0]].error == ""
-            assert time.monotonic() - started < 16, "the bitstream was loaded twice"
+            first = loaded()
             kubelet.unprepare(slow, same)
-            started = time.monotonic()
             again = self.claim(control_plane, namespace, node, "fpga0", "x")
             assert kubelet.prepare(again)[again["metadata"]["uid"]].error == ""
-            assert time.monotonic() - started < 8, "a loaded bitstream was loaded again"
+            assert loaded() == first, "a loaded bitstream was loaded again"
             kubelet.close()
+        assert {first, *loads.results} - {None} == {first}, "the bitstream was loaded twice"
 
     def test_unprepare_waits_for_the_prepare_it_undoes(
         self, control_plane: Cluster, namespace: str, root: Path, node: str

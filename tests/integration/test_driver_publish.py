@@ -10,7 +10,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.nic import METADATA, SLICES, RunningDriver, complete, driver_options, pool_objects, running
+from harness.nic import (
+    METADATA,
+    SLICES,
+    RunningDriver,
+    complete,
+    driver_options,
+    pool_objects,
+    publish_again,
+    running,
+)
 
 from affinity_driver.kube import ApiError, KubeClient, Login
 from affinity_driver.profiles import ProfileOptions
@@ -82,7 +91,7 @@ def test_nothing_is_published_before_the_kubelet_accepts_the_driver(
 ) -> None:
     with running(driver_options(root, node), kubeconfig, register=False) as made:
         made.kubelet.register(accept=False)
-        time.sleep(0.5)
+        assert not made.driver._publisher_started
         assert pool_objects(installed, node) == ([], [])
         made.kubelet.register()
         generation(installed, node)
@@ -95,8 +104,7 @@ def test_nothing_is_written_when_nothing_changed(
         generation(installed, node)
         before = pool_objects(installed, node)
         made.restart()
-        made.driver._publisher.loop.wake()
-        time.sleep(1)
+        publish_again(made.driver)
         assert pool_objects(installed, node) == before
 
 

@@ -466,7 +466,8 @@ def test_the_device_of_an_unschedulable_pod_goes_to_another_after_the_grace_time
     site.publish(node, ["eth1"])
     never_bound(site, "a", "a")
     eventually("the allocation", lambda: site.allocation("a"))
-    time.sleep(3)
+    time.sleep(3)  # the grace time passes
+    site.until_later_turn()
     assert site.allocation("a"), "freed though nobody else wants the device"
     site.run("b", "b")
     site.until_bound("b")

@@ -34,6 +34,8 @@ from e2e.errors import ApiError
 pytestmark = [pytest.mark.integration, pytest.mark.faults]
 
 FAST = ("--fence-settle=0.2", "--grace=2", "--cool-down=2", "--exclusion=1", "--audit-interval=3")
+#: This lease outlasts every wait of a test.
+PATIENT = (*FAST, "--lease-duration=300", "--renew-deadline=40")
 LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{SYSTEM}/leases/sharing-affinity-operator"
 
 
@@ -75,38 +77,35 @@ def test_a_restart_has_the_same_locks_before_its_first_decision(kubeconfig: Path
 def test_a_standby_takes_over_when_the_leader_is_killed(kubeconfig: Path, site: Site) -> None:
     node = site.node("n1")
     site.publish(node)
-    with running(kubeconfig, *FAST, *QUICK_LEASE) as first, running(kubeconfig, *FAST, wait=False) as second:
+    # The standby has to go by the duration in the Lease.
+    with (
+        running(kubeconfig, *FAST, *QUICK_LEASE) as first,
+        running(kubeconfig, *PATIENT, wait=False) as second,
+    ):
         eventually("the standby to be ready", lambda: second.get("/readyz")[0] == 200)
         site.run("a1", "a")
         site.until_bound("a1")
         assert second.metric("leader") == 0
         assert not second.said('"event": "allocating"')
         first.kill()
-        killed = time.monotonic()
         site.run("a2", "a")
         site.run("b1", "b")
         site.until_bound("a2", "b1")
-        took = time.monotonic() - killed
         eventually("the view", lambda: site.shown_locks() == site.locks(kubeconfig))
 
     assert site.allocation("a2") == site.allocation("a1") == (node, "eth1")
     assert site.allocation("b1") == (node, "eth2")
-    assert took < 15, f"takeover took {took:.1f} s, longer than with the default lease"
 
 
 def test_a_graceful_stop_hands_over_at_once(kubeconfig: Path, control_plane: Cluster, site: Site) -> None:
     site.publish(site.node("n1"))
-    patient = (*FAST, "--lease-duration=60", "--renew-deadline=40")
-    with running(kubeconfig, *patient) as first, running(kubeconfig, *patient, wait=False) as second:
+    with running(kubeconfig, *PATIENT) as first, running(kubeconfig, *PATIENT, wait=False) as second:
         eventually("the standby to be ready", lambda: second.get("/readyz")[0] == 200)
         assert first.stop() == 0
-        stopped = time.monotonic()
         eventually("the standby to lead", second.allocating)
-        took = time.monotonic() - stopped
         site.run("a", "a")
         site.until_bound("a")
 
-    assert took < 30, f"a released lease was taken after {took:.1f} s"
     assert control_plane.request("GET", LEASE)["spec"].get("holderIdentity", "") == ""
 
 
@@ -143,7 +142,7 @@ def test_a_leader_killed_in_the_middle_of_a_write(
         if rule.held is not None:
             rule.held.set()
             eventually("the late write", lambda: status_writes(proxy))
-        time.sleep(0.5)
+        site.until_later_turn()
 
         assert site.allocation("a") == (node, "eth1")
         assert site.allocation("b") is None
@@ -389,7 +388,7 @@ def test_a_failing_webhook_for_one_namespace_does_not_block_others(
     control_plane.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     elsewhere = Site.__new__(Site)
     elsewhere.__dict__.update(site.__dict__, namespace=namespace)
-    with failing_webhook(control_plane, site.namespace), running(kubeconfig, *FAST) as leader:
+    with failing_webhook(site, "lost"), running(kubeconfig, *FAST) as leader:
         elsewhere.run("conflicting", "b")
         eventually("the reason", lambda: elsewhere.events("conflicting", "FailedAffinityAllocation"))
         elsewhere.run("compatible", "a")
@@ -408,8 +407,9 @@ def test_a_failing_webhook_for_one_namespace_does_not_block_others(
 
 
 @contextmanager
-def failing_webhook(cluster: Cluster, namespace: str) -> Iterator[None]:
-    """Every change of a claim in this namespace needs the answer of a server that is not there."""
+def failing_webhook(site: Site, claim: str) -> Iterator[None]:
+    """Every change of a claim in the site's namespace needs the answer of a server that is not there."""
+    cluster, namespace = site.cluster, site.namespace
     path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
     rule = {
         "apiGroups": ["resource.k8s.io"],
@@ -426,9 +426,9 @@ def failing_webhook(cluster: Cluster, namespace: str) -> Iterator[None]:
         "admissionReviewVersions": ["v1"],
     }
     cluster.request("POST", path, {"metadata": {"name": namespace}, "webhooks": [webhook]})
-    # The API server follows its configurations with a delay.
-    time.sleep(3)
     try:
+        trial, change = f"{site.path('claim', claim)}?dryRun=All", {"metadata": {"labels": {"a": "b"}}}
+        eventually("the API server to ask the webhook", lambda: not accepted(cluster, trial, change))
         yield
     finally:
         cluster.request("DELETE", f"{path}/{namespace}")
@@ -467,18 +467,14 @@ def test_a_hostile_extractor_does_not_block_other_pods(kubeconfig: Path, site: S
             site.add_claim(f"hostile{number}", spec)
             site.pod(f"hostile{number}", nodeSelector={"kubernetes.io/hostname": node})
         eventually("evaluations", lambda: operator.metric("extractor_evaluations_total") > 1)
-        started = time.monotonic()
         site.run("good", "a", nodeSelector={"kubernetes.io/hostname": other})
-        slowest = 0.0
-        while not site.node_of("good"):
-            asked = time.monotonic()
-            assert operator.get("/healthz")[0] == 200
-            slowest = max(slowest, time.monotonic() - asked)
-            assert time.monotonic() - started < 60, "the other pool waited for the hostile one"
-        took = time.monotonic() - started
-        done = operator.metric("extractor_evaluations_total")
-        print(f"good pod after {took:.2f} s and {done:.0f} evaluations, slowest probe {slowest:.3f} s")
-        assert done < 64, "nothing was hostile any more"
+
+        def bound() -> str:
+            assert operator.get("/healthz")[0] == 200, "no answer within the timeout of the kubelet's probe"
+            return site.node_of("good")
+
+        eventually("the pod of the other pool", bound)
+        assert operator.metric("extractor_evaluations_total") < 64, "nothing was hostile any more"
         note = eventually("the abort", lambda: site.events("hostile0", "SharingAffinitySliceError"))[0][
             "note"
         ]
@@ -487,7 +483,6 @@ def test_a_hostile_extractor_does_not_block_other_pods(kubeconfig: Path, site: S
         assert site.allocation("hostile0") is None
         assert site.cluster.request("GET", LEASE)["spec"]["leaseTransitions"] == lease
         assert operator.metric("leader") == 1
-        assert slowest < 3.0
 
 
 def test_permissions_that_cannot_be_checked_are_reported_as_no_access(

@@ -788,12 +788,10 @@ async def test_a_starting_replica_asks_again(client: Client, proxy: FaultProxy, 
 
 
 async def test_a_request_that_hangs_ends_at_its_deadline(client: Client, proxy: FaultProxy) -> None:
-    proxy.add(Rule("GET", "/version", hang=60))
-    started = time.monotonic()
+    proxy.add(Rule("GET", "/version", hang=3600))
 
     with pytest.raises(NoAnswerError, match=r"no answer in 0\.3 s"):
         await client.request("GET", "/version", within=0.3)
-    assert time.monotonic() - started < 30
 
 
 async def test_a_rejected_token_is_read_again(

@@ -53,7 +53,7 @@ def test_a_claim_moves_once_the_scheduler_has_seen_it_unallocated(site, schedule
     scheduler.claims.clear()
     clear.set()
     refused_for(site, "not available on the node")
-    time.sleep(2)
+    site.until_later_turn()
     assert site.allocation("pod") in (None, (wrong, "eth1"))
 
     scheduler.claims.set()
@@ -67,7 +67,7 @@ def test_a_pod_that_is_bound_from_a_delayed_claim_watch_gets_its_device(site, sc
     scheduler.claims.clear()
     clear.set()
     refused_for(site, "not available on the node")
-    time.sleep(2)
+    site.until_later_turn()
     site.cluster.request(
         "PATCH", f"/api/v1/nodes/{wrong}", {"metadata": {"labels": LIKED}}, content_type=MERGE
     )

@@ -99,9 +99,8 @@ def test_without_the_webhook_the_condition_reports_the_problem(
 ) -> None:
     with serving(control_plane, account):
         pass
-    started = time.monotonic()
     bad = create(control_plane, slice_of("down", {"k": "nonsense("}, name="down-a"))
-    assert time.monotonic() - started < 10, "longer than the configured 5 s"
+    assert {one["timeoutSeconds"] for one in control_plane.request("GET", CONFIGURATION)["webhooks"]} == {5}
     kubeconfig = control_plane.service_account_kubeconfig(operator.SYSTEM, operator.ACCOUNT)
     with operator.running(kubeconfig):
         accepted = eventually("Accepted", lambda: condition(control_plane, "down-a"))
