@@ -9,7 +9,6 @@ the version.
 
 import os
 import re
-import uuid
 import warnings
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -17,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from e2e import backends, diagnosis, interrupts, local, paths, thrift
+from e2e import backends, diagnosis, interrupts, local, names, paths, thrift
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import ApiError, ClusterError
@@ -77,8 +76,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[Any]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """A failed test says how its pods were, which are deleted after it."""
+    """A failed test says how to repeat its names, and how its pods were, which are deleted after it."""
     report = yield
+    if report.failed:
+        report.sections.append(("seed of random names", f"{names.VARIABLE}={names.SEED}"))
     cluster = item.config.stash.get(NODES, None)
     if report.failed and cluster is not None and "two_nodes" in getattr(item, "fixturenames", ()):
         report.sections.append(("pods that are not ready", diagnosis.pods_not_ready(cluster)))
@@ -168,7 +169,7 @@ def namespace(request: pytest.FixtureRequest) -> Iterator[str]:
     chosen = next((name for name in others if name in request.fixturenames), "control_plane")
     cluster: Cluster = request.getfixturevalue(chosen)
     # Tests use the last part as a name. PyYAML would not quote 12e34567, which kubectl reads as a number.
-    name = f"t-x{uuid.uuid4().hex[:7]}"
+    name = names.fresh("t-x", 7)
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
     try:
         local.wait_usable(cluster, name)

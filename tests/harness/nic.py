@@ -15,6 +15,7 @@ from typing import Any
 from affinity_driver.driver import Driver, DriverOptions
 from affinity_driver.kube import KubeClient, Login
 from e2e.cluster import PATIENCE, Cluster
+from e2e.names import fresh
 from e2e.product import DRIVER_NAMESPACE
 from harness.admission import write_past_the_fence
 from harness.kubelet import KubeletClient
@@ -97,7 +98,7 @@ def nic_claim(
     cluster: Cluster, namespace: str, node: str, subnet: str | None, device: str = "eth1", **fields: Any
 ) -> dict[str, Any]:
     """A claim for one NIC of ``subnet``, allocated on ``device``."""
-    name = f"claim-{uuid.uuid4().hex[:8]}"
+    name = fresh("claim-")
     config = [nic_config(subnet, **fields)] if subnet is not None or fields else []
     return allocate(cluster, create_claim(cluster, namespace, name, config), node, device)
 
@@ -176,7 +177,7 @@ class NodeDriver(RunningDriver):
         self, *config: dict[str, Any], name: str = "", device: str = "eth1", **result: Any
     ) -> dict[str, Any]:
         """An allocated claim with these configs."""
-        name = name or f"claim-{uuid.uuid4().hex[:8]}"
+        name = name or fresh("claim-")
         created = create_claim(self.cluster, self.namespace, name, list(config))
         return allocate(self.cluster, created, self.node, device, **result)
 
@@ -188,7 +189,7 @@ class NodeDriver(RunningDriver):
 @contextmanager
 def on_a_node(cluster: Cluster, namespace: str, **changes: Any) -> Iterator[NodeDriver]:
     """A registered NIC driver with the manifests' rights. It publishes nothing."""
-    node = f"n-{uuid.uuid4().hex[:8]}"
+    node = fresh("n-")
     cluster.add_node(node)
     kubeconfig = cluster.service_account_kubeconfig(DRIVER_NAMESPACE, "affinity-driver-nic", node)
     with tempfile.TemporaryDirectory(prefix="drv-", dir="/tmp") as folder:

@@ -11,7 +11,6 @@ import threading
 import time
 import urllib.error
 import urllib.request
-import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -20,6 +19,7 @@ from typing import Any
 from e2e import thrift
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
+from e2e.names import fresh
 from harness import forks
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 
@@ -162,7 +162,7 @@ class Process(Program):
     """One operator."""
 
     def __init__(self, kubeconfig: Path, *flags: str, identity: str = "", **options: Any) -> None:
-        self.identity = identity or f"op-{uuid.uuid4().hex[:8]}"
+        self.identity = identity or fresh("op-")
         super().__init__("run", kubeconfig, "--identity", self.identity, *flags, **options)
 
     def allocating(self) -> bool:
@@ -435,7 +435,7 @@ class Site:
 
     def until_later_turn(self) -> None:
         """Wait until the operator has refused a new pod. By then it has seen all earlier pods and claims."""
-        name = f"turn-{uuid.uuid4().hex[:8]}"
+        name = fresh("turn-")
         self.run(name, nodeSelector={"kubernetes.io/hostname": "none"})
         eventually("a later turn of the operator", lambda: self.condition_of(name))
         self.delete_pod(name)

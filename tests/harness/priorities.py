@@ -2,13 +2,13 @@
 
 import os
 import threading
-import uuid
 from contextlib import ExitStack, contextmanager, suppress
 
 from e2e import local
 from e2e.api import STRATEGIC_PATCH
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import ApiError
+from e2e.names import fresh
 from harness.operator import ACCOUNT, RBAC, SYSTEM, eventually, install
 from harness.workloads.stage import PRIORITIES, Stage
 from sharing_affinity.api.reasons import PREEMPTION
@@ -41,7 +41,7 @@ def cluster_with_priorities():
 @contextmanager
 def contest(cluster):
     """A namespace whose pods become ready and end, as if their nodes had kubelets."""
-    namespace = f"contest-{uuid.uuid4().hex[:8]}"
+    namespace = fresh("contest-")
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     accounts = f"/api/v1/namespaces/{namespace}/serviceaccounts"
     eventually("the default ServiceAccount", lambda: cluster.request("GET", accounts)["items"])

@@ -1,7 +1,6 @@
 """The control plane alone: what tests rely on when they ask for `control_plane`."""
 
 import os
-import uuid
 
 import pytest
 
@@ -9,6 +8,7 @@ from e2e import local, paths, processes
 from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError, ClusterError
+from e2e.names import fresh
 from e2e.options import Options
 
 pytestmark = pytest.mark.integration
@@ -30,7 +30,7 @@ def test_server_reports_the_pinned_version(control_plane: Cluster) -> None:
 
 
 def test_scheduler_binds_to_a_hand_made_node(control_plane: Cluster, namespace: str) -> None:
-    name = f"n-{uuid.uuid4().hex[:8]}"
+    name = fresh("n-")
     control_plane.add_node(name)
     control_plane.request(
         "POST", f"/api/v1/namespaces/{namespace}/pods", _pod("p", {"kubernetes.io/hostname": name})
@@ -59,7 +59,7 @@ def test_service_account_token_has_only_its_own_rights(control_plane: Cluster, n
 
 
 def test_token_bound_to_a_node_names_it(control_plane: Cluster, namespace: str) -> None:
-    node = f"n-{uuid.uuid4().hex[:8]}"
+    node = fresh("n-")
     control_plane.add_node(node)
     client = ApiClient(control_plane.service_account_kubeconfig(namespace, "default", node))
     review = client.request(
@@ -88,7 +88,7 @@ def test_killed_api_server_comes_back_with_its_data(control_plane: Cluster, name
 
 
 def test_a_stopped_scheduler_binds_nothing_until_started(control_plane: Cluster, namespace: str) -> None:
-    node = f"n-{uuid.uuid4().hex[:8]}"
+    node = fresh("n-")
     control_plane.add_node(node)
     control_plane.kill("scheduler")
     control_plane.request(
@@ -127,7 +127,7 @@ def test_a_component_that_fails_to_start_is_reported_with_its_log() -> None:
 def test_a_kind_can_be_listed_while_its_storage_starts(control_plane: Cluster) -> None:
     """The server answers 429 from the first request for a kind, or for a changed one, until its cache is
     filled. kubectl waits that out."""
-    group = f"t{uuid.uuid4().hex[:8]}.example.com"
+    group = fresh("t") + ".example.com"
     version = {"name": "v1", "served": True, "storage": True}
     definition = {
         "apiVersion": "apiextensions.k8s.io/v1",

@@ -15,6 +15,7 @@ import pytest
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
+from e2e.names import fresh
 
 SLICES = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinityslices"
 POOLS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
@@ -28,7 +29,7 @@ def metadata_slice() -> Object:
     return {
         "apiVersion": "sharingaffinity.dev/v1alpha1",
         "kind": "SharingAffinitySlice",
-        "metadata": {"name": f"crd-{uuid.uuid4().hex[:10]}"},
+        "metadata": {"name": fresh("crd-", 10)},
         "spec": {
             "driver": "nic.sharingaffinity.dev",
             "nodeName": "node-a",
@@ -42,7 +43,7 @@ def pool_view() -> Object:
     return {
         "apiVersion": "sharingaffinity.dev/v1alpha1",
         "kind": "SharingAffinityPool",
-        "metadata": {"name": f"crd-{uuid.uuid4().hex[:10]}"},
+        "metadata": {"name": fresh("crd-", 10)},
         "spec": {"driver": "nic.sharingaffinity.dev", "pool": "node-a"},
     }
 

@@ -7,7 +7,6 @@ import io
 import json
 import socket
 import tempfile
-import uuid
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +19,7 @@ from harness.nic import DRIVER, RunningDriver, complete, driver_options, nic_cla
 from affinity_driver import cli
 from e2e import local
 from e2e.cluster import Cluster, wait_for
+from e2e.names import fresh
 from e2e.product import DRIVER_NAMESPACE, Product
 
 pytestmark = pytest.mark.integration
@@ -30,7 +30,7 @@ ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/affinity-driver-nic"
 def nic(control_plane: Cluster) -> Iterator[RunningDriver]:
     """A healthy driver: published, registered, one claim prepared."""
     Product(control_plane).install("driver-nic")
-    name = f"n-{uuid.uuid4().hex[:8]}"
+    name = fresh("n-")
     control_plane.add_node(name)
     kubeconfig = control_plane.service_account_kubeconfig(DRIVER_NAMESPACE, "affinity-driver-nic", name)
     with (

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import time
-import uuid
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -27,6 +26,7 @@ from e2e import local
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.fixtures import CRDS
+from e2e.names import fresh
 from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, Product
 
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.integration
 def set_up(cluster: Cluster) -> tuple[str, Path]:
     """A node and the driver's kubeconfig for it."""
     Product(cluster).install("driver-nic")
-    node = f"n-{uuid.uuid4().hex[:8]}"
+    node = fresh("n-")
     cluster.add_node(node)
     return node, cluster.service_account_kubeconfig(DRIVER_NAMESPACE, "affinity-driver-nic", node)
 

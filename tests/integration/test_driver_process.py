@@ -25,6 +25,7 @@ from affinity_driver.kubeletplugin.sockets import LiveInstance, live_instances
 from affinity_driver.probes import call_driver
 from e2e import local
 from e2e.cluster import Cluster, wait_for
+from e2e.names import fresh
 from e2e.product import DRIVER_NAMESPACE, DRIVER_NAMESPACES, Product
 
 pytestmark = pytest.mark.integration
@@ -34,7 +35,7 @@ FPGA = "fpga.sharingaffinity.dev"
 @pytest.fixture
 def node(control_plane: Cluster) -> Iterator[str]:
     Product(control_plane).install("driver-nic", "driver-fpga")
-    name = f"n-{uuid.uuid4().hex[:8]}"
+    name = fresh("n-")
     control_plane.add_node(name)
     yield name
     control_plane.request("DELETE", f"/api/v1/nodes/{name}")
@@ -210,9 +211,8 @@ class TestUpgrade:
                 again.close()
                 new.send_signal(signal.SIGTERM)
                 assert new.wait(60) == 0
-                assert (root / "log").read_text().count("another process takes over") == 1, (
-                    "only the old one waits"
-                )
+                said = (root / "log").read_text()
+                assert said.count("another process takes over") == 1, "only the old one waits"
         left = {path.name for path in (root / "plugins" / "nic.sharingaffinity.dev").iterdir()}
         assert left == {"checkpoint.json", "hardware", "serialize.lock"}
 
@@ -251,7 +251,7 @@ class TestFpga:
     ) -> dict[str, Any]:
         parameters = {"apiVersion": f"{FPGA}/v1", "kind": "FPGAConfig", "bitstream": bitstream}
         config = {"opaque": {"driver": FPGA, "parameters": parameters}}
-        name = f"c-{uuid.uuid4().hex[:6]}"
+        name = fresh("c-", 6)
         return allocate(cluster, create_claim(cluster, namespace, name, [config]), node, device, driver=FPGA)
 
     def test_slow_programming(self, control_plane: Cluster, namespace: str, root: Path, node: str) -> None:

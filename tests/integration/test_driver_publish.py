@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-import uuid
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -25,6 +24,7 @@ from affinity_driver.kube import ApiError, KubeClient, Login
 from affinity_driver.profiles import ProfileOptions
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError as ClusterApiError
+from e2e.names import fresh
 from e2e.product import DRIVER_NAMESPACE, Product
 
 pytestmark = pytest.mark.integration
@@ -39,7 +39,7 @@ def installed(control_plane: Cluster) -> Cluster:
 
 @pytest.fixture
 def node(installed: Cluster) -> Iterator[str]:
-    name = f"n-{uuid.uuid4().hex[:8]}"
+    name = fresh("n-")
     installed.add_node(name)
     yield name
     with suppress(ClusterApiError):
@@ -266,7 +266,7 @@ class TestPolicy:
     ) -> None:
         """A slice of another node's pool, with a higher generation, would make that pool obsolete."""
         api = KubeClient(Login(kubeconfig))
-        other = f"n-{uuid.uuid4().hex[:8]}"
+        other = fresh("n-")
         body = bodies[path]
         named = {"nodeName": other, "pool": {**body["spec"]["pool"], "name": other}}
         spec = {**body["spec"], part: named[part]}

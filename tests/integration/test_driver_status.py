@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -11,6 +10,7 @@ from harness.nic import DRIVER, NodeDriver, nic_claim, nic_config, on_a_node
 
 from affinity_driver.kube import ApiError, KubeClient, Login
 from e2e.cluster import Cluster, wait_for
+from e2e.names import fresh
 from e2e.product import Product
 
 pytestmark = pytest.mark.integration
@@ -208,7 +208,7 @@ def test_an_absent_api_server_delays_status_and_nothing_else(nic: NodeDriver) ->
 
 def test_another_nodes_claims_are_out_of_reach(nic: NodeDriver) -> None:
     """No policy is needed for this: the API server's own authorization binds the verb to the token's node."""
-    other = f"n-{uuid.uuid4().hex[:8]}"
+    other = fresh("n-")
     claim = nic_claim(nic.cluster, nic.namespace, other, "a")
     result = claim["status"]["allocation"]["devices"]["results"][0]
     entry = {key: result[key] for key in ("driver", "pool", "device", "shareID")}

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
 from e2e import local
 from e2e.cluster import Cluster, wait_for
+from e2e.names import fresh
 from harness.adopted import rule
 from harness.operator import MERGE, ROOT, SUBNET, Site, command, eventually
 from harness.placeholders import PODS, node_group, pods_of
@@ -53,7 +53,7 @@ class Fleet:
     patience = 60.0
 
     def __init__(self, machines: Machines, machine: Machine) -> None:
-        self.name, self.cluster, self._machines = f"t-{uuid.uuid4().hex[:8]}", machines.cluster, machines
+        self.name, self.cluster, self._machines = fresh("t-"), machines.cluster, machines
         self.cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": self.name}})
         local.wait_usable(self.cluster, self.name)
         self.site = Site(self.cluster, self.name)

@@ -2,11 +2,11 @@
 
 import os
 import time
-import uuid
 from contextlib import ExitStack, contextmanager
 
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
+from e2e.names import fresh
 from harness.operator import SUBNET, Site, eventually, install, running
 from harness.placements import HOST, ZONE
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
@@ -45,7 +45,7 @@ def cluster_with_operator(*flags):
 
 def play(cluster, name, *, shared):
     """Play a workload. Returns the seconds from the start of its last pods until they were bound."""
-    namespace = f"like-{uuid.uuid4().hex[:8]}"
+    namespace = fresh("like-")
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     accounts = f"/api/v1/namespaces/{namespace}/serviceaccounts"
     eventually("the default ServiceAccount", lambda: cluster.request("GET", accounts)["items"])
