@@ -11,6 +11,7 @@ import os
 import re
 import warnings
 from collections.abc import Generator, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,7 @@ from e2e.images import archives
 from e2e.options import Options
 
 CRDS = Path(__file__).parent.parent / "crds"
+DEFINITIONS = tuple(sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
 NODES = pytest.StashKey[Cluster]()
 
 
@@ -39,7 +41,7 @@ def _session_cluster(request: pytest.FixtureRequest, options: Options, backend: 
     attached = os.environ.get("E2E_ATTACH")
     if attached:
         cluster = backends.attach(backends.of_tests(), attached)
-        cluster.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
+        cluster.apply(*DEFINITIONS)
         yield cluster
         return
     yield from _started(request, options, backend)
@@ -49,11 +51,12 @@ def _started(request: pytest.FixtureRequest, options: Options, backend: str = "l
     interrupts.end_in_order()
     sweep()
     try:
-        cluster = backends.up(backend, options)
+        cluster = backends.up(backend, replace(options, definitions=DEFINITIONS))
     except ClusterError as error:  # each test that needs the cluster repeats it
         pytest.fail(str(error), pytrace=False)
     try:
-        cluster.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
+        if backend != "local":
+            cluster.apply(*DEFINITIONS)
         if options.nodes:
             cluster.load(archives.test_archive())
         yield cluster
@@ -130,9 +133,7 @@ def control_plane_with_apps(request: pytest.FixtureRequest) -> Iterator[Cluster]
     more = ("replicaset-controller", "daemonset-controller", "pod-garbage-collector-controller")
     word = request.path.stem.rpartition("_")[2][:3]  # the logs of one module must not replace another's
     options = Options(name=f"pytest-{word}-{os.getpid()}", nodes=0, controllers=(*FEW_CONTROLLERS, *more))
-    for cluster in _started(request, options):
-        cluster.restart("controller-manager")  # its garbage collector looks for new kinds only every 30 s
-        yield cluster
+    yield from _started(request, options)
 
 
 @pytest.fixture(scope="session")

@@ -286,6 +286,7 @@ def _control_plane_only(options: Options, folder: Path, binaries: Path) -> Clust
     backend.spawn("etcd")
     backend.spawn("apiserver")
     backend.wait_ready(cluster)
+    cluster.apply(*options.definitions)
     backend.spawn("controller-manager")
     backend.spawn("scheduler")
     wait_usable(cluster, "default")
@@ -322,7 +323,7 @@ def _with_nodes(options: Options, folder: Path, binaries: Path, tools: Tools) ->
         backend.spawn(node.machine(spec.name))
         backend.spawn(f"containerd-{spec.name}")
     backend.wait_ready(cluster)
-    cluster.apply(KUBELET_ACCESS)
+    cluster.apply(KUBELET_ACCESS, *options.definitions)
     backend.spawn("controller-manager")
     backend.spawn("scheduler")
     for spec in nodes:

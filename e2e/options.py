@@ -1,6 +1,7 @@
 """The options of a cluster, the same for every backend."""
 
 from dataclasses import dataclass
+from pathlib import Path
 
 from e2e import versions
 
@@ -13,6 +14,8 @@ class Options:
     to every component, `runtime_config` to the API server. `controllers` (local only): None starts a few for
     `nodes=0` and all otherwise, ("*",) starts all. `scheduler_qps` (local only): requests per second of
     kube-scheduler. `admission_config` (local only): the file with the API server's AdmissionConfiguration.
+    `definitions` (local only): files with CRDs to apply before the garbage collector starts, which looks for
+    new kinds only every 30 s.
     """
 
     name: str = "default"
@@ -23,3 +26,4 @@ class Options:
     controllers: tuple[str, ...] | None = None
     scheduler_qps: int = 1000
     admission_config: str = ""
+    definitions: tuple[Path, ...] = ()

@@ -8,7 +8,7 @@ import pytest
 
 from e2e import local, versions
 from e2e.errors import ApiError
-from e2e.fixtures import CRDS
+from e2e.fixtures import DEFINITIONS
 from harness.operator import ACCOUNT, SYSTEM
 
 PARAMETER = "/apis/resource.k8s.io/v1/deviceclasses/sharing-affinity-fence"
@@ -23,10 +23,9 @@ def control_plane_of(version, word):
     """A control plane with DeviceTaintRules, whose garbage collector knows our kinds."""
     beta = {"feature_gates": "DRADeviceTaintRules=true", "runtime_config": "resource.k8s.io/v1beta2=true"}
     name = f"pytest-{word}-{os.getpid()}"
-    cluster = local.up(local.Options(name, version, nodes=0, **(beta if version == "1.36" else {})))
+    switches = beta if version == "1.36" else {}
+    cluster = local.up(local.Options(name, version, nodes=0, definitions=DEFINITIONS, **switches))
     try:
-        cluster.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
-        cluster.restart("controller-manager")
         yield cluster
     finally:
         cluster.down()

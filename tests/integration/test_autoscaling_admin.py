@@ -134,8 +134,6 @@ def test_every_removal_takes_the_pods_along(own_control_plane):
     cluster = own_control_plane
     install(cluster)
     allow(cluster)
-    # Otherwise the garbage collector needs half a minute to notice the new kind.
-    cluster.restart("controller-manager")
 
     def pods():
         return {pod["metadata"]["name"] for pod in cluster.request("GET", "/api/v1/pods")["items"]}

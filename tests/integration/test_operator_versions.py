@@ -22,6 +22,7 @@ from harness.operator import (
 
 from e2e import local
 from e2e.cluster import Cluster
+from e2e.fixtures import DEFINITIONS
 
 pytestmark = pytest.mark.integration
 
@@ -79,6 +80,7 @@ def test_beta_device_taint_rules_fence_a_driver() -> None:
         nodes=0,
         feature_gates="DRADeviceTaintRules=true",
         runtime_config="resource.k8s.io/v1beta2=true",
+        definitions=DEFINITIONS,
     )
     cluster = local.up(options)
     try:
