@@ -125,11 +125,12 @@ def condition(cluster: Cluster, name: str) -> Json | None:
 def test_slices_are_accepted_while_the_certificate_is_expired(control_plane: Cluster, account: Path) -> None:
     with serving(control_plane, account, "--certificate-lifetime=10", "--certificate-check=25") as process:
         ends = served(control_plane).not_valid_after_utc.timestamp()
+        shown = process.said('"event": "serving"')  # on a slow machine, the first one has expired unused
         # Longer than a connection that was opened before stays open.
         time.sleep(max(0.0, ends - time.time()) + 5.5)
         create(control_plane, slice_of("expired", {"k": "nonsense("}))
         assert process.get("/readyz") == (503, "the certificate has expired\n")
-        eventually("the certificate to be renewed", lambda: process.said('"event": "serving"') == 2)
+        eventually("the certificate to be renewed", lambda: process.said('"event": "serving"') > shown)
         assert refuses(control_plane)
 
 
