@@ -5,6 +5,7 @@ restarting a component, the folders of a node. Everything else needs only a kube
 """
 
 import functools
+import os
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -99,8 +100,11 @@ class Cluster:
             f"--cache-dir={self.folder / 'kubectl'}",
         ]
         command += args
+        env = os.environ | thrift.environment("kubectl")
         try:
-            run = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=timeout)
+            run = subprocess.run(
+                command, input=stdin, env=env, capture_output=True, text=True, timeout=timeout
+            )
         except subprocess.TimeoutExpired:
             raise ClusterError(f"kubectl {' '.join(args)}: no answer after {timeout:g} s") from None
         if check and run.returncode:

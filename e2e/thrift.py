@@ -9,7 +9,7 @@ import time
 VARIABLE = "E2E_THRIFTY"
 #: Idle threads of Go look for work, and small heaps are collected often.
 GO = {"GOMAXPROCS": "1", "GOGC": "300", "GOMEMLIMIT": "768MiB"}
-CONTROL_PLANE = ("etcd", "apiserver", "controller-manager", "scheduler")
+PROGRAMS = ("etcd", "apiserver", "controller-manager", "scheduler", "kubectl")
 SHORTEST_PAUSE, LONGEST_PAUSE = 0.05, 0.25
 
 
@@ -18,8 +18,8 @@ def wanted() -> bool:
 
 
 def environment(component: str) -> dict[str, str]:
-    """Return further variables for a component of a cluster."""
-    return GO if wanted() and component in CONTROL_PLANE else {}
+    """Return further variables for a component of a cluster, or for kubectl."""
+    return GO if wanted() and component in PROGRAMS else {}
 
 
 def pause(first: float, last: float) -> None:

@@ -43,6 +43,8 @@ STEADY_LEASE = ("--lease-duration", "15", "--renew-deadline", "10", "--retry-per
 QUICK_LEASE = ("--lease-duration", "4", "--renew-deadline", "3", "--retry-period", "0.25")
 #: For an operator that gets a right later: it tries a forbidden list again after 12 s instead of 60.
 QUICK_RETRY = ("--watch-silence", "10", "--stale-after", "20")
+#: Validation would read the server's OpenAPI documents. The server refuses unknown fields all the same.
+APPLY = ("apply", "--server-side", "--validate=false")
 
 Json = dict[str, Any]
 
@@ -51,9 +53,7 @@ def install(cluster: Cluster) -> Path:
     """Apply the manifests without the Deployment, and return a kubeconfig of the operator's
     ServiceAccount."""
     before = _policies(cluster)
-    cluster.kubectl(
-        "apply", "--server-side", "--force-conflicts", "-k", str(ROOT / "manifests/overlays/local")
-    )
+    cluster.kubectl(*APPLY, "--force-conflicts", "-k", str(ROOT / "manifests/overlays/local"))
     if _policies(cluster) != before:
         time.sleep(1.5)  # the API server looks for changed policies once a second, and a fork starts sooner
     return cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)

@@ -16,7 +16,7 @@ import yaml
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
-from harness.operator import ROOT, SYSTEM, Program, eventually
+from harness.operator import APPLY, ROOT, SYSTEM, Program, eventually
 
 ACCOUNT = "sharing-affinity-webhook"
 CONFIGURATION = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/sharing-affinity"
@@ -37,7 +37,7 @@ def install(cluster: Cluster, port: int = 443) -> Path:
         elif one["kind"] == "ValidatingWebhookConfiguration":
             for entry in one["webhooks"]:
                 entry["clientConfig"]["service"]["port"] = port
-    cluster.kubectl("apply", "--server-side", "-f", "-", stdin=yaml.safe_dump_all(kept))
+    cluster.kubectl(*APPLY, "-f", "-", stdin=yaml.safe_dump_all(kept))
     return cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)
 
 
