@@ -18,11 +18,11 @@ from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.api.selectors import read_label_selector
 from sharing_affinity.checks.doctor.autoscalers import Json, labels
 from sharing_affinity.checks.verdicts import UNKNOWN, Finding
+from sharing_affinity.nodes.domains import HOSTNAME
 
 CHECK: Final = "Kueue"
 COMPARE: Final = "compare it with docs/kueue.md"
 _FILE: Final = "controller_manager_config.yaml"
-_HOST: Final = "kubernetes.io/hostname"
 _WORKLOAD: Final = "kueue.x-k8s.io/workload"
 """The annotation that Kueue gives to the pods of an admitted Workload."""
 _GATING_PODS: Final = frozenset(
@@ -72,7 +72,7 @@ def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[
 
 def choosing_nodes(flavors: Iterable[Json], topologies: Iterable[Json]) -> list[Json]:
     """Select the flavors in which Kueue chooses the node of each pod."""
-    to_host = {_key(raw) for raw in topologies if raw["spec"]["levels"][-1]["nodeLabel"] == _HOST}
+    to_host = {_key(raw) for raw in topologies if raw["spec"]["levels"][-1]["nodeLabel"] == HOSTNAME}
     return [raw for raw in flavors if (raw.get("spec") or {}).get("topologyName") in to_host]
 
 
@@ -85,7 +85,7 @@ def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[Findi
                 f"in ResourceFlavor {_key(flavor)}, Kueue chooses the node and sees no locks, so a job can "
                 "wait while another node has a clean device"
             )
-            remedy = f"use a flavor without a topology, or with one that ends above {_HOST}"
+            remedy = f"use a flavor without a topology, or with one that ends above {HOSTNAME}"
             yield Finding(CHECK, UNKNOWN, found, remedy)
 
 

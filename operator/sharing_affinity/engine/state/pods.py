@@ -13,6 +13,7 @@ from sharing_affinity.api import (
     Pod,
     marks,
 )
+from sharing_affinity.api.extended_resources import implicit_name
 from sharing_affinity.api.pods import with_parts_of
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
@@ -178,7 +179,7 @@ class PodTracker:
         """Each DeviceClass has an implicit resource name, and possibly one of its own (KEP-5004)."""
         before = set(self.extended)
         self.extended.clear()
-        self.extended |= {f"deviceclass.resource.kubernetes.io/{name}": name for name in classes}
+        self.extended |= {implicit_name(name): name for name in classes}
         # Of several classes for one name, the newest counts, and then the first by name.
         by_name = [classes[name] for name in sorted(classes, reverse=True)]
         by_age = sorted(by_name, key=lambda device_class: device_class.meta.created)
