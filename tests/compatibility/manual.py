@@ -6,7 +6,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-from e2e import build, versions
 from e2e.product import ROOT
 
 
@@ -19,8 +18,7 @@ def steps(heading):
 
 def run(cluster, *scripts, checkout=ROOT, programs=(), **variables):
     """Run scripts in a checkout, with kubectl, the command line and ``programs`` on the PATH."""
-    (binaries,) = build.ensure(versions.kubernetes(cluster.kubernetes))
-    folders = [binaries, *(Path(program).parent for program in (sys.executable, *programs)), os.defpath]
+    folders = [*(Path(one).parent for one in (cluster._kubectl, sys.executable, *programs)), os.defpath]
     env = {
         "PATH": os.pathsep.join(map(str, folders)),
         "HOME": str(cluster.folder),
