@@ -95,8 +95,8 @@ docs: bootstrap ## update the reference pages, and show the documentation at htt
 images: bootstrap ## container images, without a Docker daemon
 	@exec "$(PY)" -m e2e images $(ARGS)
 
-release: bootstrap ## images, chart, manifests and command line into dist/release; VERSION= REGISTRY=, PUSH=1 pushes
-	@exec "$(PY)" -m tools.release --version "$(VERSION)" --registry "$(REGISTRY)" $(if $(PUSH),--push)
+release: bootstrap ## images, chart, manifests and command line into dist/release; REGISTRY=, PUSH=1 pushes, VERSION= overrides
+	@exec "$(PY)" -m tools.release $(if $(VERSION),--version "$(VERSION)") $(if $(REGISTRY),--registry "$(REGISTRY)") $(if $(PUSH),--push)
 
 lock: python ## update uv.lock from pyproject.toml; ARGS=--upgrade takes the newest versions
 	@exec "$(PYTHON)" -m tools.bootstrap --lock $(ARGS)

@@ -1,4 +1,4 @@
-"""`make release VERSION= REGISTRY=`: everything that users install, in `dist/release`.
+"""`make release`: everything that users install, in `dist/release`.
 
 The folder holds the files of a release page and, in `images`, one OCI layout per image. Manifests and chart
 name images by digest, which is known before anything is pushed. `--push` brings images and chart to the
@@ -26,6 +26,7 @@ import yaml
 from e2e import build, images, versions
 from e2e.errors import ClusterError
 from e2e.images import archives
+from sharing_affinity import __version__
 from tools import chart
 
 ROOT = chart.ROOT
@@ -227,20 +228,24 @@ def _run(*command: str, cwd: Path = ROOT) -> None:
 
 def _version(text: str) -> str:
     if not re.fullmatch(r"\d+\.\d+\.\d+(-[0-9a-z.]+)?", text):
-        raise argparse.ArgumentTypeError("must be like 0.1.0")
+        raise argparse.ArgumentTypeError("must be like 1.2.3")
     return text
 
 
 def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="make release", description=__doc__)
-    parser.add_argument("--version", type=_version, required=True, help="version to release, such as 0.1.0")
     parser.add_argument(
-        "--registry", required=True, help="registry and path, such as ghcr.io/OWNER/REPOSITORY"
+        "--version", type=_version, default=__version__, help="version to release (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--registry", help=f"registry and path, such as ghcr.io/OWNER/REPOSITORY (default: {images.REGISTRY})"
     )
     parser.add_argument("--push", action="store_true", help="push images and chart as well")
     args = parser.parse_args(argv)
+    if args.push and not args.registry:
+        parser.error("PUSH=1 needs REGISTRY=, such as ghcr.io/OWNER/REPOSITORY")
     try:
-        write(args.version, args.registry)
+        write(args.version, args.registry or images.REGISTRY)
         if args.push:
             push(args.version, args.registry)
     except ClusterError as error:

@@ -6,6 +6,9 @@ Nothing is tagged `latest`, whose default pull policy would ask a registry that 
 time-out.
 """
 
-TEST = "localhost/sharing-affinity/test:1"
-OPERATOR = "localhost/sharing-affinity/operator:0.1.0"
-DRIVER = "localhost/sharing-affinity/driver:0.1.0"
+from sharing_affinity import __version__
+
+REGISTRY = "localhost/sharing-affinity"
+TEST = f"{REGISTRY}/test:1"
+OPERATOR = f"{REGISTRY}/operator:{__version__}"
+DRIVER = f"{REGISTRY}/driver:{__version__}"

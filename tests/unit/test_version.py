@@ -1,0 +1,63 @@
+"""`__version__` is the project's version. Files that cannot import it agree, and `make release` builds it."""
+
+import re
+import shlex
+import subprocess
+
+import pytest
+import yaml
+
+from e2e.product import ROOT
+from sharing_affinity import __version__
+from tools import chart, release
+
+WITH_IMAGES = ("manifests/**/*.yaml", "*/Dockerfile", "e2e/images/Dockerfile.*", str(chart.PREFLIGHT))
+
+
+@pytest.mark.parametrize("pattern", WITH_IMAGES)
+def test_images_have_the_version_as_their_tag(pattern):
+    text = "".join(path.read_text() for path in ROOT.glob(pattern))
+    assert set(re.findall(r"sharing-affinity/(?:operator|driver):(\S+)", text)) == {__version__}
+
+
+def test_the_chart_has_the_version():
+    described = yaml.safe_load((ROOT / chart.CHART / "Chart.yaml").read_text())
+    assert (described["version"], described["appVersion"]) == (__version__, __version__)
+
+
+@pytest.fixture
+def make_release(monkeypatch, tmp_path):
+    """Run the recipe of `make release` up to the build, and return what it would write and push."""
+    calls = []
+    monkeypatch.setattr(release, "write", lambda *arguments: calls.append(("write", *arguments)))
+    monkeypatch.setattr(release, "push", lambda *arguments: calls.append(("push", *arguments)))
+    monkeypatch.setattr(release, "TARGET", tmp_path)
+    (tmp_path / "SHA256SUMS").touch()
+    for name in ("VERSION", "REGISTRY", "PUSH", "MAKEFLAGS"):
+        monkeypatch.delenv(name, raising=False)
+
+    def run(*variables):
+        recipe = subprocess.check_output(["make", "--dry-run", "release", *variables], cwd=ROOT, text=True)
+        assert release.main(shlex.split(recipe.partition("-m tools.release")[2])) == 0
+        return calls
+
+    return run
+
+
+def test_make_release_builds_the_version_by_default(make_release):
+    assert make_release() == [("write", __version__, "localhost/sharing-affinity")]
+
+
+def test_make_release_takes_another_version_and_registry(make_release):
+    wanted = ("9.8.7-rc.1", "registry.example.com/team")
+    calls = make_release(f"VERSION={wanted[0]}", f"REGISTRY={wanted[1]}", "PUSH=1")
+    assert calls == [("write", *wanted), ("push", *wanted)]
+
+
+@pytest.mark.parametrize(
+    ("variable", "message"), [("PUSH=1", "PUSH=1 needs REGISTRY="), ("VERSION=v1", "must be like 1.2.3")]
+)
+def test_make_release_refuses(make_release, capsys, variable, message):
+    with pytest.raises(SystemExit, match="2"):
+        make_release(variable)
+    assert message in capsys.readouterr().err
