@@ -6,6 +6,7 @@ the same ServiceAccounts (`e2e.product`).
 """
 
 import functools
+import json
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -63,14 +64,23 @@ class AsPods:
 
     A user's own cluster has to have the images already (`python -m e2e images` makes them), and all that was
     applied to it is deleted again. ``tree`` may be another revision of the repository; its images are then
-    tagged with ``tag``.
+    tagged with ``tag``. ``with_kubectl`` applies as the manual does, so a conflict over a field is an error.
     """
 
-    def __init__(self, cluster: Cluster, node: NodePaths, tree: Path = product.ROOT, tag: str = "") -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        node: NodePaths,
+        tree: Path = product.ROOT,
+        tag: str = "",
+        *,
+        with_kubectl: bool = False,
+    ) -> None:
         self._cluster = cluster
         self._node = node
         self._manifests = tree / "manifests"
         self._tag = tag
+        self._with_kubectl = with_kubectl
         self._applied: list[dict[str, Any]] = []
         if cluster.ours:
             for application in (archives.OPERATOR, archives.DRIVER):
@@ -152,7 +162,11 @@ class AsPods:
                 if obj["kind"] == "DaemonSet":
                     pod["nodeSelector"] = {"kubernetes.io/hostname": self._node.name}
         self._applied += objects
-        self._cluster.apply(*objects)
+        if self._with_kubectl:
+            listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
+            self._cluster.kubectl("apply", "--server-side", "-f", "-", stdin=listed, timeout=120)
+        else:
+            self._cluster.apply(*objects)
 
     def _rollout(self, kind: str, name: str, namespace: str) -> None:
         arguments = ("rollout", "status", f"{kind}/{name}", "--namespace", namespace, "--timeout=120s")

@@ -1,95 +1,164 @@
-"""Upgrade from the previous revision under load, uninstalling in both orders: running pods never notice."""
+"""Upgrade from each release under load, by the steps of docs/upgrade.md without Helm. Then uninstall in both
+orders. Running pods never notice."""
 
 from __future__ import annotations
 
 import functools
-import time
+import itertools
+import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from compatibility import manual
 from harness.background import Background
+from harness.health import doctor
 from harness.history import History, subnet_of
 from harness.operator import answer
 from harness.pods import Pods
 
-from e2e import product, revisions
+from e2e import backends, product, revisions
 from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
-from e2e.installation import AsPods
+from e2e.images import archives
+from e2e.installation import OPERATOR, AsPods
+from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, NAMESPACE
+from sharing_affinity import __version__
 
 pytestmark = pytest.mark.e2e
 
-LEASE = 15.0
-"""Seconds, the default."""
 FLAGS = ("--lease-duration=15", "--renew-deadline=10", "--retry-period=2", "--fence-settle=1")
 SETTLE = "--fence-settle=1"
 
 
-def load(pods: Pods) -> Background[float]:
-    """One pod after the other, each for a moment; the seconds from a pod to its allocation."""
+class LeaseHistory(History):
+    """Every stored state of the operator's Lease."""
 
-    def one(number: int) -> float:
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster.kubeconfig, NAMESPACE)
+        self._path = product.LEASE.rpartition("/")[0]
+
+    def holders(self) -> list[str]:
+        """The holders in their order. A released Lease has the holder ""."""
+        assert not self.problem
+        specs = [lease["spec"] for _, _, lease in self.events if lease["metadata"]["name"] == OPERATOR]
+        return [holder for holder, _ in itertools.groupby(spec.get("holderIdentity", "") for spec in specs)]
+
+
+def load(pods: Pods) -> Background[None]:
+    """One pod after the other, each until it is allocated."""
+
+    def one(number: int) -> None:
         name = f"load-{number}"
-        begun = time.monotonic()
         pods.start(name, "ab"[number % 2])
         wait_for(f"{name} is allocated", functools.partial(pods.device, name), 60, 0.1)
-        took = time.monotonic() - begun
         pods.delete(name)
-        return took
 
     return Background("load", one, patience=90)
 
 
-@pytest.fixture(scope="module")
-def cluster(two_nodes: Cluster) -> Iterator[Cluster]:
-    """The session's, with the custom resources afterwards that other tests expect."""
+@pytest.fixture
+def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
+    """The session's cluster without what other tests have installed: a release lacks today's policies."""
+    folders = ("driver-nic", "driver-fpga", "overlays/default")
+    objects = "---\n".join(two_nodes.kubectl("kustomize", str(MANIFESTS / folder)) for folder in folders)
+    two_nodes.kubectl("delete", "--ignore-not-found", "-f", "-", stdin=objects, timeout=240)
+    two_nodes.kubectl("delete", "resourceslices", "--all")
     yield two_nodes
     two_nodes.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
 
 
-def test_upgrade_under_load_then_uninstall_in_both_orders(
-    cluster: Cluster, namespace: str, tmp_path: Path
+@pytest.fixture
+def own_cluster() -> Iterator[Cluster]:
+    """Before Kubernetes 1.38, an API server can finish the upgrade only once: see docs/upgrade.md."""
+    made = backends.up(backends.of_tests(), Options(name=f"pytest-life-{os.getpid()}", nodes=1))
+    try:
+        made.load(archives.test_archive())
+        yield made
+    finally:
+        print(f"logs: {made.save_logs()}")
+        made.down()
+
+
+def test_upgrade_from_the_last_release_then_uninstall(
+    emptied: Cluster, namespace: str, tmp_path: Path
 ) -> None:
+    upgrade_then_uninstall(emptied, namespace, revisions.RELEASES[-1], tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("release", revisions.RELEASES[:-1])
+def test_upgrade_from_an_older_release_then_uninstall(
+    own_cluster: Cluster, release: str, tmp_path: Path
+) -> None:
+    upgrade_then_uninstall(own_cluster, "default", release, tmp_path)
+
+
+def upgrade_then_uninstall(cluster: Cluster, namespace: str, release: str, folder: Path) -> None:
     node = cluster.nodes()[0]
-    tree = revisions.extract(revisions.previous(), tmp_path)
     pods = Pods(cluster, namespace)
-    old = AsPods(cluster, node, tree, "previous")
+    # Several releases have the same version, so the commit is the tag of their images.
+    old = AsPods(cluster, node, revisions.extract(release, folder), release, with_kubectl=True)
     try:
         old.driver(SETTLE)
         old.operators(*FLAGS)
-        pods.start("keep-a", "a")
-        pods.start("keep-b", "b")
+        for subnet in "ab":  # one after the other, so that subnet b gets the second NIC
+            pods.start(f"keep-{subnet}", subnet)
+            wait_for(f"keep-{subnet} is allocated", functools.partial(pods.device, f"keep-{subnet}"))
         pods.running("keep-a", "keep-b")
+        assert running_images(cluster) == {release}
 
         upgrade(cluster, pods)
+        finish_the_upgrade(cluster, pods)
         operator_first(cluster, pods)
         driver_first(cluster, pods)
     finally:
         # Only a driver lets pods end, in whatever state the cluster is.
-        last = AsPods(cluster, node)
-        last.driver("--no-affinity")
+        AsPods(cluster, node).driver("--no-affinity")
         pods.end(*pods.names())
-        last.stop()
+        old.stop()
 
 
 def upgrade(cluster: Cluster, pods: Pods) -> None:
     """Operators and driver are replaced while pods come and go."""
-    with History(cluster.kubeconfig, pods.namespace) as history, load(pods) as coming:
+    product.command(cluster, "preflight")
+    with (
+        History(cluster.kubeconfig, pods.namespace) as history,
+        LeaseHistory(cluster) as lease,
+        load(pods) as coming,
+    ):
         coming.more(3, 90)
-        assert running_images(cluster) == {"previous"}
-        new = AsPods(cluster, cluster.nodes()[0])
+        new = AsPods(cluster, cluster.nodes()[0], with_kubectl=True)
         new.operators(*FLAGS)
         new.driver(SETTLE)
         # A roll-out is complete when new pods are ready. Old ones end after that.
-        wait_for("old pods to go", lambda: "previous" not in running_images(cluster))
+        wait_for("old pods to go", lambda: running_images(cluster) == {__version__})
         coming.more(3, 90)
-    assert coming.problem is None
+        wait_for("the watch shows the new leader", lambda: lease.holders()[-1].startswith(new.leader()))
     assert history.violations(product.NIC_DRIVER, 16, subnet_of) == []
-    assert max(coming.results) < LEASE, coming.results
+    # Each leader released the Lease, so no pod had to wait for it to expire.
+    holders = lease.holders()
+    assert len(holders) >= 3, holders
+    assert all("" in change for change in itertools.pairwise(holders)), holders
     pods.undisturbed("keep-a", "keep-b")
+
+
+def finish_the_upgrade(cluster: Cluster, pods: Pods) -> None:
+    """`doctor` finds nothing wrong, the old policy goes, and a new pod joins one of the old version."""
+
+    def passed() -> dict[str, str] | None:
+        found = doctor(cluster.kubeconfig)
+        print(f"doctor: {found}")
+        return None if found["wrong"] else found["ok"]
+
+    assert __version__ in wait_for("doctor finds nothing wrong", passed, pause=1)["version"]
+    manual.run(cluster, *manual.steps("Finish the upgrade"))
+    pods.start("joins", "b")
+    pods.running("joins")
+    assert pods.device("joins") == pods.device("keep-b")
+    pods.end("joins")
 
 
 def operator_first(cluster: Cluster, pods: Pods) -> None:
@@ -120,8 +189,6 @@ def driver_first(cluster: Cluster, pods: Pods) -> None:
     pods.undisturbed("keep-a2", "keep-b")
     uninstall(cluster, "overlays/default")
     pods.undisturbed("keep-a2", "keep-b")
-    # Other tests of the session may have installed it.
-    uninstall(cluster, "driver-fpga")
     assert left(cluster) == []
 
 
