@@ -11,7 +11,6 @@ They run only while this replica leads; a new leader sees all objects again.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Callable, Mapping
 from random import Random
 from typing import Any
@@ -44,12 +43,14 @@ def _taints_all(rule: Mapping[str, Any], driver: str) -> bool:
 
 
 class Fences:
-    """What the handlers do. ``ask`` questions the engine, ``leading`` is asked before each write. ``rules``
-    are DeviceTaintRules in the version that the server has."""
+    """What the handlers do. ``ask`` and ``now`` are the controller's, ``leading`` is asked before each write.
+    ``rules`` are DeviceTaintRules in the version that the server has."""
 
-    def __init__(self, client: Client, ask: Ask, leading: Callable[[], bool], rules: Kind) -> None:
+    def __init__(
+        self, client: Client, ask: Ask, now: Callable[[], float], leading: Callable[[], bool], rules: Kind
+    ) -> None:
         self._client, self._ask, self._leading, self.rules = client, ask, leading, rules
-        self.others = OthersAffected(client, ask, leading)
+        self._now, self.others = now, OthersAffected(client, ask, now, leading)
 
     async def keep(self, name: str) -> None:
         """Return when the fence stands, or the object of this name is not there or cannot be used."""
@@ -95,7 +96,7 @@ class Fences:
         return True
 
     async def _status(self, name: str) -> DriverStatus | None:
-        found: tuple[DriverStatus, ...] = await self._ask(lambda e: e.driver_statuses(time.time()))
+        found: tuple[DriverStatus, ...] = await self._ask(lambda e: e.driver_statuses(self._now()))
         return next((status for status in found if status.name == name), None)
 
     async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -100,7 +101,7 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
 
         async with Client(Login(str(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")))) as client:
             parameter = PolicyParameter(
-                client, namespace=SYSTEM, ask=ask, blind=list, leading=lambda: leading
+                client, namespace=SYSTEM, ask=ask, blind=list, leading=lambda: leading, now=time.monotonic
             )
             task = asyncio.create_task(parameter.run())
             await becomes({"nic", "all"})

@@ -147,6 +147,8 @@ class Controller:
         self._applied = asyncio.Event()
         self.turned_at = clock()
         """Monotonic time of the last turn."""
+        self.now = wall
+        """The engine's clock, for all who pass it a time. It does not jump when the system time is set."""
         self._listing: set[str] = set()
         self._rebuilding = False
         self._stopping = asyncio.Event()

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-import time
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -81,7 +80,7 @@ class ExtendedTemplates:
 
     async def _turn(self) -> None:
         published, pods = await self._controller.ask(_seen)
-        classes, now = extended_resources.converting(published), time.monotonic()
+        classes, now = extended_resources.converting(published), self._controller.now()
         waiting = _by_template(pod for pod in pods if pod.claims and not pod.node_name)
         lacking = any(_lacks_claim(pod, key) for key, named in waiting.items() for pod in named)
         sweeps = now - self._swept_at >= self._sweep

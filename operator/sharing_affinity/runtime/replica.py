@@ -182,7 +182,9 @@ class Replica:
                 self.controller,
                 self.elector,
                 Planning(self.controller, self.metrics, self.has_node_groups),
-                PlaceholderWrites(self.client, settings.placeholders, lambda: self.elector.leading),
+                PlaceholderWrites(
+                    self.client, settings.placeholders, lambda: self.elector.leading, self.controller.now
+                ),
                 self.recorder,
                 self.metrics,
             )
@@ -274,7 +276,7 @@ class Replica:
             self._run(feed.run(), f"feed {feed.kind.kind}")
         self._run(self.controller.run(), "controller")
         self._run(self.controller.lost_writes.run(), "lost writes")
-        self._run(server_version.follow(self.client, self.controller.ask, kubernetes), "server version")
+        self._run(server_version.follow(self.client, self.controller, kubernetes), "server version")
         if uses_evictions(self.settings.engine):
             self._run(self._eviction_right.follow(self.client), "eviction right")
         self._run(self.recorder.run(), "events")
@@ -286,6 +288,7 @@ class Replica:
             ask=self.controller.ask,
             blind=self.controller.blind,
             leading=lambda: self.elector.leading,
+            now=self.controller.now,
             self_tainting=self.settings.self_tainting_drivers,
         )
         self._run(parameter.run(), "policy parameter")
@@ -297,6 +300,7 @@ class Replica:
             leading=lambda: self.elector.leading,
             rules_served=self.rules_fence,
             failing=self.metrics.failing_drivers.set,
+            now=self.controller.now,
             wall=_now,
         )
         self._run(drivers.run(), "driver conditions")

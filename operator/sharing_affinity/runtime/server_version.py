@@ -8,16 +8,15 @@ capacity counts alike on every version, and every scheduler can read the results
 from __future__ import annotations
 
 import asyncio
-import time
 from typing import Final
 
 import structlog
 
 from sharing_affinity.api import KubernetesVersion
+from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.writes.lost_writes import Ask
 
 INTERVAL: Final = 15.0
 """Seconds between two questions for the version."""
@@ -25,7 +24,7 @@ INTERVAL: Final = 15.0
 log = structlog.get_logger("version")
 
 
-async def follow(client: Client, ask: Ask, known: KubernetesVersion) -> None:
+async def follow(client: Client, controller: Controller, known: KubernetesVersion) -> None:
     """Tell the engine each change of the version, until cancelled."""
     while True:
         await asyncio.sleep(INTERVAL)
@@ -37,8 +36,8 @@ async def follow(client: Client, ask: Ask, known: KubernetesVersion) -> None:
         if found != known:
             log.info("Kubernetes has another version", before=str(known), now=str(found))
             known = found
-            await _tell(ask, found)
+            await _tell(controller, found)
 
 
-async def _tell(ask: Ask, version: KubernetesVersion) -> None:
-    await ask(lambda engine: engine.follow(version, time.time()))
+async def _tell(controller: Controller, version: KubernetesVersion) -> None:
+    await controller.ask(lambda engine: engine.follow(version, controller.now()))

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -127,10 +126,11 @@ async def find(client: Client, namespace: str, name: str, *, quick: bool) -> Lea
     With ``quick``, a renewal of a moment ago is enough. Raises `ApiError`, `NoAnswerError`.
     """
     first: lease.Seen | None = None
+    now = asyncio.get_running_loop().time
     while (raw := await snapshot.get(client, LEASES.item(namespace, name))) is not None:
-        leader, seen = decode(raw), lease.observe(first, raw, time.monotonic())
+        leader, seen = decode(raw), lease.observe(first, raw, now())
         first, age = first or seen, _age(raw, client.server_time)
-        if not seen.holder or max(age or 0.0, time.monotonic() - seen.since) > seen.duration:
+        if not seen.holder or max(age or 0.0, now() - seen.since) > seen.duration:
             return leader
         recent = age is not None and age <= seen.duration * _JUST_RENEWED
         if seen is not first or (quick and recent and not leader.obstacles):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import datetime
-import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
@@ -102,8 +101,8 @@ def _ready(status: DriverStatus) -> tuple[bool, str, str]:
 
 
 class DriverConditions:
-    """See the module. ``ask`` and ``blind`` are the controller's. ``failing`` takes the number of drivers
-    with failing extractors."""
+    """See the module. ``ask``, ``blind`` and ``now`` are the controller's. ``failing`` takes the number of
+    drivers with failing extractors."""
 
     def __init__(
         self,
@@ -115,11 +114,12 @@ class DriverConditions:
         leading: Callable[[], bool],
         rules_served: Callable[[], bool],
         failing: Callable[[int], None],
+        now: Callable[[], float],
         wall: Callable[[], datetime.datetime],
     ) -> None:
         self._client, self._pacer = client, pacer
         self._ask, self._blind, self._leading, self._rules_served = ask, blind, leading, rules_served
-        self._failing, self._wall = failing, wall
+        self._failing, self._now, self._wall = failing, now, wall
         self._written: dict[str, dict[str, Any]] = {}
         """What is stored, by UID."""
 
@@ -131,7 +131,7 @@ class DriverConditions:
                 self._written.clear()
                 self._failing(0)
             elif not self._blind():
-                found = await self._ask(lambda engine: engine.driver_statuses(time.time()))
+                found = await self._ask(lambda engine: engine.driver_statuses(self._now()))
                 self._failing(sum(bool(status.failures) for status in found))
                 self._written = {s.uid: self._written[s.uid] for s in found if s.uid in self._written}
                 for status in found:

@@ -56,10 +56,12 @@ def condition(outlook: Outlook) -> dict[str, Any]:
 
 
 class OthersAffected:
-    """``ask`` questions the engine, ``leading`` is asked before each write and during a replay."""
+    """``ask`` and ``now`` are the controller's. ``leading`` is asked before each write and in a replay."""
 
-    def __init__(self, client: Client, ask: Ask, leading: Callable[[], bool]) -> None:
-        self._client, self._ask, self._leading = client, ask, leading
+    def __init__(
+        self, client: Client, ask: Ask, now: Callable[[], float], leading: Callable[[], bool]
+    ) -> None:
+        self._client, self._ask, self._now, self._leading = client, ask, now, leading
         self._due: dict[tuple[str, int], float] = {}
         """When to replay again, by UID and generation."""
 
@@ -67,12 +69,12 @@ class OthersAffected:
         """Keep the conditions of fenced drivers up to date until cancelled."""
         while True:
             await asyncio.sleep(INTERVAL)
-            statuses = await self._ask(lambda engine: engine.driver_statuses(time.time()))
+            statuses = await self._ask(lambda engine: engine.driver_statuses(self._now()))
             current = {(s.uid, s.generation): s.name for s in statuses if s.accepted and s.fenced}
             self._due = {key: due for key, due in self._due.items() if key in current}
             for key, name in current.items():
-                if self._due.get(key, 0.0) <= time.monotonic():
-                    self._due[key] = time.monotonic() + PAUSE
+                if self._due.get(key, 0.0) <= self._now():
+                    self._due[key] = self._now() + PAUSE
                     try:
                         await self.show(name, *key)
                     except (ApiError, NoAnswerError) as error:
@@ -80,12 +82,12 @@ class OthersAffected:
 
     async def show(self, name: str, uid: str, generation: int) -> str:
         """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
-        started = time.monotonic()
+        started = self._now()
         templates = parse_templates(await snapshot.read(self._client, [TEMPLATES]))
         inventory = await self._ask(Engine.inventory)
 
         def more() -> bool:
-            return time.monotonic() < started + LIMIT and self._leading()
+            return self._now() < started + LIMIT and self._leading()
 
         try:
             outlook = await asyncio.to_thread(replay, inventory, templates, {name}, more)
@@ -93,7 +95,7 @@ class OthersAffected:
             # The fence must not depend on this advice.
             log.exception("replay failed", driver=name)
             outlook = Outlook(complete=False)
-        ended = time.monotonic()
+        ended = self._now()
         self._due[uid, generation] = ended + max(PAUSE, (ended - started) / SHARE)
         wanted = {**condition(outlook), "observedGeneration": generation}
         stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", name))

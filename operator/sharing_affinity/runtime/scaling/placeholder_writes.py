@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import count, islice
@@ -46,8 +45,14 @@ Problem = tuple[GroupReason, str]
 class PlaceholderWrites:
     """Methods raise `ApiError` and `NoAnswerError`. ``leading`` is asked before each write."""
 
-    def __init__(self, client: Client, placeholders: Placeholders, leading: Callable[[], bool]) -> None:
-        self._client, self.placeholders, self._leading = client, placeholders, leading
+    def __init__(
+        self,
+        client: Client,
+        placeholders: Placeholders,
+        leading: Callable[[], bool],
+        now: Callable[[], float],
+    ) -> None:
+        self._client, self.placeholders, self._leading, self._now = client, placeholders, leading, now
         self._pods = replace(PODS, within=placeholders.namespace)
         self._slots = asyncio.Semaphore(_AT_ONCE)
         self._resting: dict[str, float] = {}
@@ -88,7 +93,7 @@ class PlaceholderWrites:
     async def carry_out(self, fleet: Fleet, orders: Orders) -> int:
         """Return the number of new ask pods."""
         await _all(self._delete(pod.meta.name, pod.meta.uid) for pod in orders.delete)
-        self._resting = {node: until for node, until in self._resting.items() if until > time.monotonic()}
+        self._resting = {node: until for node, until in self._resting.items() if until > self._now()}
         keep, block = ([n for n in nodes if n not in self._resting] for nodes in (orders.keep, orders.block))
         try:
             await _all(
@@ -114,14 +119,14 @@ class PlaceholderWrites:
             if await self._create(pod):
                 return
         except ApiError:
-            self._resting[node] = time.monotonic() + _AFTER_REFUSAL
+            self._resting[node] = self._now() + _AFTER_REFUSAL
             raise
         # The watch leaves out pods that have ended, such as one that the kubelet has evicted.
         stored = await snapshot.get(self._client, self._item(pod["metadata"]["name"]))
         if stored is not None and _has_ended(stored):
             await self._clear_away([stored])
             await self._create(pod)
-            self._resting[node] = time.monotonic() + _AFTER_END
+            self._resting[node] = self._now() + _AFTER_END
 
     async def _ask(self, fleet: Fleet, orders: Orders) -> int:
         """Create ask pods, if the API server has none that the orders did not count."""

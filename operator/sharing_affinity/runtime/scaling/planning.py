@@ -49,14 +49,14 @@ class Planning:
             elif self._has_groups():
                 revision = await controller.ask(Engine.queue_revision)
                 pause, factor = CALMLY if revision == planned and self.latest is not None else EAGERLY
-            if not controller.blind() and time.monotonic() >= ended + max(pause, spent * factor):
+            if not controller.blind() and controller.now() >= ended + max(pause, spent * factor):
                 try:
                     self.latest, spent = await self._plan()
                 except Exception:
                     # Allocation must not depend on this.
                     log.exception("planning failed")
                     self.latest, spent = None, 5.0
-                ended, planned = time.monotonic(), revision
+                ended, planned = controller.now(), revision
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)
 
@@ -64,10 +64,10 @@ class Planning:
         """Return a plan and the seconds that the engine needed for it."""
         leads = not self._controller.obstacles()
         resting = frozenset[str]().union(*self.resting.values()) if leads else frozenset[str]()
-        steps = await self._controller.ask(lambda engine: engine.scale_up(time.time(), resting))
+        steps = await self._controller.ask(lambda engine: engine.scale_up(self._controller.now(), resting))
         spent = 0.0
         while True:
-            plan, seconds = await self._controller.ask(partial(_slice, steps))
+            plan, seconds = await self._controller.ask(partial(_slice, steps, self._controller.now))
             spent += seconds
             leads = leads and not self._controller.obstacles()
             if plan is not None or self._controller.blind():
@@ -75,12 +75,14 @@ class Planning:
             await asyncio.sleep(seconds)
 
 
-def _slice(steps: Generator[None, None, ScaleUp], _engine: Engine) -> tuple[ScaleUp | None, float]:
+def _slice(
+    steps: Generator[None, None, ScaleUp], now: Callable[[], float], _engine: Engine
+) -> tuple[ScaleUp | None, float]:
     """Return the plan if it is finished, and the CPU time. On a busy machine, elapsed time would lengthen the
     pauses as well."""
-    until, began = time.perf_counter() + SLICE, time.thread_time()
+    until, began = now() + SLICE, time.thread_time()
     try:
-        while time.perf_counter() < until:
+        while now() < until:
             next(steps)
     except StopIteration as end:
         return end.value, time.thread_time() - began

@@ -99,12 +99,13 @@ class NodeGroups:
                 seen = {pod.meta.uid for pod in pods}
 
     async def _follow(self, name: str, uid: str) -> None:
-        around, give_up = self._around, time.monotonic() + UNKNOWN
+        around, now = self._around, self._around.controller.now
+        give_up = now() + UNKNOWN
         group: _Group | None = None
 
         def look(engine: Engine) -> tuple[Fleet | None, float]:
             began = time.thread_time()
-            fleet = engine.fleet(name, around.writes.placeholders.namespace, time.time())
+            fleet = engine.fleet(name, around.writes.placeholders.namespace, now())
             return fleet, time.thread_time() - began
 
         pause = 0.0
@@ -115,7 +116,7 @@ class NodeGroups:
                 continue
             fleet, seconds = await around.controller.ask(look)
             if fleet is None or fleet.group.meta.uid != uid or fleet.group.meta.deleting:
-                if group is not None or time.monotonic() > give_up:
+                if group is not None or now() > give_up:
                     around.metrics.forget_node_group(name)
                     around.planning.resting.pop(name, None)
                     return
@@ -145,15 +146,15 @@ class _Group:
         self._written: dict[str, Any] = {}
 
     async def reconcile(self, fleet: Fleet) -> None:
-        around, group = self._around, fleet.group
-        if time.monotonic() >= self._check_at:
+        around, group, now = self._around, fleet.group, self._around.controller.now()
+        if now >= self._check_at:
             self._note(group, await around.writes.problem(group))
             return  # the fleet is old by now
         plan = around.planning.latest
         needs = plan.groups.get(group.name) if plan is not None else None
         waiting = needs.pods if needs is not None else 0
-        orders = self._steering.review(fleet, plan, time.time())
-        around.planning.resting[group.name] = self._steering.rests.resting(time.time())
+        orders = self._steering.review(fleet, plan, now)
+        around.planning.resting[group.name] = self._steering.rests.resting(now)
         for rest in orders.rests:
             about = About("Pod", *rest.pod.key, rest.pod.meta.uid)
             log.warning("new node not used", group=group.name, node=rest.node, pod="/".join(rest.pod.key))
@@ -187,7 +188,7 @@ class _Group:
         if problem is not None and problem != self._problem:
             log.warning("no placeholders", group=group.name, problem=problem[1])
         self._problem = problem
-        self._check_at = time.monotonic() + (RECHECK if problem is None else RETRY)
+        self._check_at = self._around.controller.now() + (RECHECK if problem is None else RETRY)
 
     def _tell(self, group: NodeGroup, reason: GroupReason, message: str, *, warning: bool = True) -> None:
         (log.warning if warning else log.info)(message, group=group.name)
@@ -195,7 +196,7 @@ class _Group:
         self._around.recorder.emit(about, reason, message, warning=warning)
 
     async def _show(self, fleet: Fleet, orders: Orders, waiting: int) -> None:
-        around, group, now = self._around, fleet.group, time.time()
+        around, group, now = self._around, fleet.group, self._around.controller.now()
         problem = self._problem
         if group.unsupported:
             problem = GroupReason.UNSUPPORTED, f"this version does not support {group.unsupported[0]}"
@@ -216,7 +217,10 @@ class _Group:
         try:
             stored = await around.client.request("GET", NODE_GROUPS.item("", group.name))
             known = (stored.get("status") or {}).get("conditions") or ()
-            timed = {**status, "conditions": keep_times(status["conditions"], known, format_time(now))}
+            timed = {
+                **status,
+                "conditions": keep_times(status["conditions"], known, format_time(time.time())),
+            }
             await apply_status(around.client, NODE_GROUPS, group.name, timed, group.meta.uid)
         except (ApiError, NoAnswerError) as error:
             # Holders need their keep pods all the same.

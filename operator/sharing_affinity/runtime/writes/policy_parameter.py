@@ -11,7 +11,6 @@ exists is kept up to date as well.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Any, Final, NamedTuple
 
@@ -49,7 +48,7 @@ class _Wanted(NamedTuple):
 
 
 class PolicyParameter:
-    """See the module. ``ask`` and ``blind`` are the controller's."""
+    """See the module. ``ask``, ``blind`` and ``now`` are the controller's."""
 
     def __init__(
         self,
@@ -59,10 +58,11 @@ class PolicyParameter:
         ask: Callable[[Callable[[Engine], Any]], Awaitable[Any]],
         blind: Callable[[], list[str]],
         leading: Callable[[], bool],
+        now: Callable[[], float],
         self_tainting: Collection[str] = (),
     ) -> None:
         self._client, self._config_map = client, CONFIG_MAPS.item(namespace, NAME)
-        self._ask, self._blind, self._leading = ask, blind, leading
+        self._ask, self._blind, self._leading, self._now = ask, blind, leading, now
         self._self_tainting, self._classes = self_tainting, FencedClasses()
 
     async def run(self) -> None:
@@ -80,7 +80,7 @@ class PolicyParameter:
             if not self._leading():
                 stored = None
                 continue
-            if wanted == stored and time.monotonic() - read_at < CHECK:
+            if wanted == stored and self._now() - read_at < CHECK:
                 continue
             try:
                 try:
@@ -93,7 +93,7 @@ class PolicyParameter:
                     log.warning("the parameter of the admission policies is not up to date", problem=problem)
                 await asyncio.sleep(5 * INTERVAL)
                 continue
-            stored, read_at, problem = wanted, time.monotonic(), ""
+            stored, read_at, problem = wanted, self._now(), ""
 
     def _search(
         self, classes: tuple[DeviceClass, ...], pools: tuple[Pool, ...], declared: Declarations
