@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import json
-import time
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from harness import objects as o
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.api import BadObject, parse_claim
+from sharing_affinity.api import BadObject, decoding, parse_claim
 from sharing_affinity.api.decoding import _deep, decode
 from sharing_affinity.runtime.kube.client import _encode
 
@@ -56,11 +56,13 @@ def test_one_deeply_nested_claim_does_not_prevent_reading_the_others() -> None:
         parse_claim(items[1])
 
 
-def test_deeply_nested_claims_are_read_quickly() -> None:
+def test_deeply_nested_claims_are_read_in_few_attempts(monkeypatch) -> None:
+    """Each attempt of Python's decoder may read a thousand levels, or all earlier claims, in vain."""
+    scan = Mock(wraps=decoding._scan)
+    monkeypatch.setattr(decoding, "_scan", scan)
     text = claims(*[nested(5000)] * 32, *[json.dumps(o.nic("A" * 4000))] * 500)
-    started = time.process_time()
     assert len(decode(text)["items"]) == 532
-    assert time.process_time() - started < 3.0
+    assert scan.call_count <= 500 + 32 * 20
 
 
 @pytest.mark.parametrize(

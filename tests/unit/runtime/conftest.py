@@ -6,6 +6,6 @@ from harness.virtual_time import VirtualLoop
 
 
 def pytest_asyncio_loop_factories(item):
-    if item.get_closest_marker("real_time") or item.path.parent.name == "writes":
+    if item.get_closest_marker("real_time"):
         return {"real": asyncio.new_event_loop}
     return {"virtual": VirtualLoop}

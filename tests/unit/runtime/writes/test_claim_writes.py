@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any
 
+import pytest
 from harness import objects as o
+from harness.background import in_background
 from harness.controllers import Lead, controller, until
 
 from sharing_affinity.engine import Applied, ClaimWrite, Decision, Engine, Options, PodKey
@@ -42,14 +43,11 @@ class Writer:
 
 @asynccontextmanager
 async def running(writer: Writer, engine: Engine) -> AsyncIterator[Controller]:
+    tested = controller(engine, writer=writer, lead=Lead(leading=True))
     for raw in (o.device_class(), o.node(), o.metadata_slice(), o.device_slice()):
-        engine.observe(Applied(raw), time.time())
-    lead = Lead(leading=True)
-    tested = controller(engine, writer=writer, lead=lead)
-    task = asyncio.create_task(tested.run())
-    yield tested
-    task.cancel()
-    await asyncio.wait([task], timeout=2)
+        engine.observe(Applied(raw), tested.now())
+    async with in_background(tested.run()):
+        yield tested
 
 
 async def observe(tested: Controller, *raws: dict[str, Any]) -> None:
@@ -126,6 +124,7 @@ class Meanwhile(Engine):
         return decision
 
 
+@pytest.mark.real_time
 async def test_a_write_is_dropped_if_the_one_that_it_needs_fails() -> None:
     """Two pods share a claim. The second decision relies on a write that has failed, which the engine does
     not know yet. The other claim of the second pod must not be written, because the shared claim may go to
@@ -135,12 +134,12 @@ async def test_a_write_is_dropped_if_the_one_that_it_needs_fails() -> None:
 
         async def fail() -> None:
             writer.end("shared", Outcome.CONFLICT)
-            await asyncio.sleep(0.1)
+            await until(tested.writes._written["uid-default-shared"].done)
 
         await observe(tested, o.claim("shared", "A"), o.pod("one", ["shared"]))
         await until(lambda: writer.asked == ["shared"])
         engine.pod = ("default", "two")
-        engine.happens = lambda: asyncio.run_coroutine_threadsafe(fail(), loop).result(5)
+        engine.happens = lambda: asyncio.run_coroutine_threadsafe(fail(), loop).result()
         await observe(tested, o.claim("own", "A"), o.pod("two", ["shared", "own"]))
 
         await until(lambda: len(writer.asked) > 1)
