@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import datetime
 import time
 import uuid
 
 import pytest
+from harness.background import in_background
 
 from e2e.cluster import PATIENCE, Cluster
 from sharing_affinity.runtime.kube.client import Client
@@ -39,10 +39,8 @@ async def test_an_event_is_stored(
             new_id=lambda: str(uuid.uuid4()),
         )
         recorder.emit(About("Pod", namespace, name, "uid"), "Waiting", note)
-        writing = asyncio.create_task(recorder.run())
-        await recorder.flush(PATIENCE)
-        writing.cancel()
-        await asyncio.wait([writing])
+        async with in_background(recorder.run()):
+            await recorder.flush(PATIENCE)
 
     (event,) = control_plane.request("GET", f"/apis/events.k8s.io/v1/namespaces/{namespace}/events")["items"]
     assert event["regarding"]["name"] == name

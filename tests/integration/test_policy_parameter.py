@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 from harness import objects as o
 from harness.admission import PARAMETER, may_tolerate
+from harness.background import in_background
+from harness.controllers import until
 from harness.faults import FaultProxy
 from harness.operator import MERGE, SYSTEM, Process, Site, eventually, running
 
@@ -70,12 +72,17 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
 ) -> None:
     monkeypatch.setattr(policy_parameter, "INTERVAL", 0.02)
     monkeypatch.setattr(policy_parameter, "CHECK", 0.1)
-    engine, leading = Engine(), True
+    engine, leading, idle_rounds = Engine(), True, 0
     for raw in (o.device_class("nic"), o.device_class("all", selectors=[]), o.device_slice()):
         engine.observe(Applied(raw))
 
     async def ask(question: Callable[[Engine], Any]) -> Any:
         return question(engine)
+
+    def leads() -> bool:
+        nonlocal idle_rounds
+        idle_rounds += not leading
+        return leading
 
     def stored() -> set[str] | None:
         try:
@@ -101,26 +108,26 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
 
         async with Client(Login(str(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")))) as client:
             parameter = PolicyParameter(
-                client, namespace=SYSTEM, ask=ask, blind=list, leading=lambda: leading, now=time.monotonic
+                client, namespace=SYSTEM, ask=ask, blind=list, leading=leads, now=time.monotonic
             )
-            task = asyncio.create_task(parameter.run())
-            await becomes({"nic", "all"})
-            await has_read(1)  # the proxy logs a write after the server has stored it
-            writes = sent("PATCH")
-            await has_read(6)
-            assert sent("PATCH") == writes
+            async with in_background(parameter.run()):
+                await becomes({"nic", "all"})
+                await has_read(1)  # the proxy logs a write after the server has stored it
+                writes = sent("PATCH")
+                await has_read(6)
+                assert sent("PATCH") == writes
 
-            edited = {"metadata": {"annotations": {LISTED: "all,gpu"}}}
-            control_plane.request("PATCH", PARAMETER, edited, content_type=MERGE)
-            await becomes({"nic", "all"})
-            control_plane.request("DELETE", PARAMETER)
-            await becomes({"nic", "all"})
+                edited = {"metadata": {"annotations": {LISTED: "all,gpu"}}}
+                control_plane.request("PATCH", PARAMETER, edited, content_type=MERGE)
+                await becomes({"nic", "all"})
+                control_plane.request("DELETE", PARAMETER)
+                await becomes({"nic", "all"})
 
-            leading = False
-            await asyncio.sleep(2)  # a round that has begun ends
-            reads = sent("GET")
-            control_plane.request("DELETE", PARAMETER)
-            await asyncio.sleep(0.5)
-            assert sent("GET") == reads
-            assert stored() is None
-            task.cancel()
+                leading = False
+                await until(lambda: idle_rounds)
+                reads = sent("GET")
+                control_plane.request("DELETE", PARAMETER)
+                rounds = idle_rounds + 10  # they outlast CHECK
+                await until(lambda: idle_rounds >= rounds)
+                assert sent("GET") == reads
+                assert stored() is None

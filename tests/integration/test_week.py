@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 import pytest
+from harness.background import in_background
 from harness.operator import Process, eventually, install
 from harness.week.allocations import Allocations
 from harness.week.evictions import Evictions
@@ -158,30 +159,28 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
                 judge.see_view(view, there)
 
         watching = [
-            asyncio.create_task(follow(client, path, see))
+            follow(client, path, see)
             for path, see in (
                 ("/api/v1/pods", see_pods),
                 ("/apis/resource.k8s.io/v1/resourceclaims", see_claims),
                 *([(VIEWS, see_views)] if operator else []),
             )
         ]
-        player = Player(client, kubelets, restarts(cluster, operator), fenced=operator is not None)
-        await player.prepare(size.nodes)
-        began = time.monotonic()
-        await player.play(plan)
-        took = time.monotonic() - began
-        if evicts and not evictions.victims:
-            # On a slow machine, all urgent jobs can come before the filler has its devices.
-            await rest(judge.left_behind)
-            await player.play([(0, Start(urgent("late")))])
-            await rest(lambda: [] if evictions.victims else ["an eviction"])
-        await player.play([(0, End(FILLER))])
-        left_behind = await rest(lambda: judge.left_behind() + judge.closed() + evictions.plans_left())
-        await player.end()
-        leaks = await rest(lambda: judge.leaks() + judge.closed())
-        for task in watching:
-            task.cancel()
-        await asyncio.gather(*watching, return_exceptions=True)
+        async with in_background(*watching, kubelets.raise_errors()):
+            player = Player(client, kubelets, restarts(cluster, operator), fenced=operator is not None)
+            await player.prepare(size.nodes)
+            began = time.monotonic()
+            await player.play(plan)
+            took = time.monotonic() - began
+            if evicts and not evictions.victims:
+                # On a slow machine, all urgent jobs can come before the filler has its devices.
+                await rest(judge.left_behind)
+                await player.play([(0, Start(urgent("late")))])
+                await rest(lambda: [] if evictions.victims else ["an eviction"])
+            await player.play([(0, End(FILLER))])
+            left_behind = await rest(lambda: judge.left_behind() + judge.closed() + evictions.plans_left())
+            await player.end()
+            leaks = await rest(lambda: judge.leaks() + judge.closed())
     who = f"operator, {operator.mode}" if operator else "kube-scheduler alone"
     waits = sorted((seconds, pod) for pod, seconds in judge.waits.items())
     slowest = waits[len(waits) * 99 // 100 :]

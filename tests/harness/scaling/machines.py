@@ -95,6 +95,7 @@ class Machines:
         async with self._client, self._tasks:
             self._tasks.create_task(follow(self._client, NODES, self._see_nodes))
             self._tasks.create_task(follow(self._client, "/api/v1/pods", self._see_pods))
+            self._tasks.create_task(self._kubelets.raise_errors())
             while not self._ending:  # noqa: ASYNC110 - another thread's state
                 await asyncio.sleep(0.1)
             for task in asyncio.all_tasks() - {asyncio.current_task()}:

@@ -6,12 +6,14 @@ As a real kubelet does, they start a pod only when its claims are allocated for 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Coroutine
 from typing import Any
 
 from e2e.api import STRATEGIC_PATCH
 from harness.week.feed import insist
 from harness.week.manifests import SECONDS
 from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError
 
 Json = dict[str, Any]
 
@@ -24,6 +26,11 @@ class Kubelets:
         self._away: dict[str, asyncio.Event] = {}
         self._work: dict[str, asyncio.Task[None]] = {}
         self._ending: set[str] = set()
+        self._errors: asyncio.Queue[BaseException] = asyncio.Queue()
+
+    async def raise_errors(self) -> None:
+        """Run until cancelled, or until the work for a pod raises."""
+        raise await self._errors.get()
 
     def away(self, node: str) -> None:
         self._away[node] = asyncio.Event()
@@ -43,9 +50,17 @@ class Kubelets:
                 self._ending.add(uid)
                 if task := self._work.get(uid):
                     task.cancel()
-                self._work[uid] = asyncio.create_task(self._end(pod, node))
+                self._start(uid, self._end(pod, node))
         elif node and uid not in self._work:
-            self._work[uid] = asyncio.create_task(self._run(pod, node))
+            self._start(uid, self._run(pod, node))
+
+    def _start(self, uid: str, work: Coroutine[Any, Any, None]) -> None:
+        self._work[uid] = asyncio.create_task(work)
+        self._work[uid].add_done_callback(self._ended)
+
+    def _ended(self, task: asyncio.Task[None]) -> None:
+        if not task.cancelled() and (error := task.exception()):
+            self._errors.put_nowait(error)
 
     async def _run(self, pod: Json, node: str) -> None:
         await self._there(node)
@@ -86,7 +101,11 @@ class Kubelets:
             "metadata": {"uid": pod["metadata"]["uid"]},
             "status": {"phase": phase, "conditions": [ready]},
         }
-        await insist(self._client, "PATCH", f"{_path(pod)}/status", body, content_type=STRATEGIC_PATCH)
+        try:
+            await insist(self._client, "PATCH", f"{_path(pod)}/status", body, content_type=STRATEGIC_PATCH)
+        except ApiError as error:
+            if "metadata.uid" not in str(error):  # another pod has this name by now
+                raise
 
 
 def _path(pod: Json) -> str:
