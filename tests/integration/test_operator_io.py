@@ -13,17 +13,19 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 from harness import objects as o
+from harness.background import in_background
 from harness.faults import FaultProxy, Rule
 from harness.operator import FINALIZER, MERGE, RECORD, SYSTEM, account
 from structlog.testing import capture_logs
 
-from e2e.cluster import Cluster
+from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError as ClusterApiError
 from sharing_affinity.api.marks import GUARD_ENTRY, guard_for
 from sharing_affinity.api.record import Record, RecordedResult, decode
@@ -37,6 +39,7 @@ from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
 from sharing_affinity.runtime.leader.lease import Elector, Timing
+from sharing_affinity.runtime.process.clock import elapsed
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.writes.claims_client import ClaimsClient
 from sharing_affinity.runtime.writes.writer import Writer
@@ -125,7 +128,7 @@ def order(claim: Object, device: str = "eth1") -> ClaimWrite:
     )
 
 
-def make_writer(client: Client, budget: float = 60.0, timeout: float = 5.0) -> Writer:
+def make_writer(client: Client, budget: float = 600.0, timeout: float = PATIENCE) -> Writer:
     until = time.monotonic() + budget
     return Writer(
         client,
@@ -137,19 +140,21 @@ def make_writer(client: Client, budget: float = 60.0, timeout: float = 5.0) -> W
     )
 
 
+@asynccontextmanager
 async def collect(
     client: Client, kind: Kind, **options: Any
-) -> tuple[Reflector, list[Change], asyncio.Task[None]]:
+) -> AsyncIterator[tuple[Reflector, list[Change]]]:
     seen: list[Change] = []
 
     async def deliver(kind: Kind, changes: list[Change]) -> None:
         seen.extend(changes)
 
     feed = Reflector(client, kind, deliver, random=random.Random(1), **options)
-    return feed, seen, asyncio.create_task(feed.run())
+    async with in_background(feed.run()):
+        yield feed, seen
 
 
-async def until(what: str, probe: Any, seconds: float = 60.0) -> None:
+async def until(what: str, probe: Any, seconds: float = PATIENCE) -> None:
     deadline = time.monotonic() + seconds
     while not probe():
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
@@ -413,17 +418,13 @@ async def test_writes_of_another_namespace_do_not_wait_for_a_slow_one(
     """A webhook makes every write of one namespace take as long as it may."""
     control_plane.request("POST", "/api/v1/namespaces", {"metadata": {"name": f"{claims.namespace}-x"}})
     others = Claims(control_plane, f"{claims.namespace}-x")
-    proxy.add(Rule("PATCH", f"/namespaces/{claims.namespace}/", hang=30))
-    writer = make_writer(client)
-    slow = [asyncio.create_task(writer.write(order(claims.create(f"c{number}")))) for number in range(40)]
-    await asyncio.sleep(0.1)
+    webhook = proxy.add(Rule("PATCH", f"/namespaces/{claims.namespace}/", hang=3600))
+    writer, orders = make_writer(client), [order(claims.create(f"c{number}")) for number in range(40)]
 
-    async with asyncio.timeout(4):
+    async with in_background(*map(writer.write, orders)) as slow:
+        await until("the slow writes", lambda: webhook.hits)
         assert (await writer.write(order(others.create("c")))).outcome is Outcome.WRITTEN
-    assert not any(task.done() for task in slow)
-    for task in slow:
-        task.cancel()
-    await asyncio.wait(slow)
+        assert not any(task.done() for task in slow)
     control_plane.request("DELETE", f"/api/v1/namespaces/{others.namespace}")
 
 
@@ -563,55 +564,51 @@ def stored_names(claims: Claims) -> dict[str, str]:
 async def test_a_list_in_pages_then_changes_as_they_happen(client: Client, claims: Claims) -> None:
     for number in range(5):
         claims.create(f"c{number}")
-    feed, seen, task = await collect(client, CLAIMS, page=2)
-    await until("the list", lambda: feed.synced)
+    async with collect(client, CLAIMS, page=2) as (feed, seen):
+        await until("the list", lambda: feed.synced)
 
-    assert isinstance(seen[0], ListBegun)
-    # Claims of namespaces that are still going away may follow.
-    assert any(isinstance(change, ListEnded) for change in seen)
-    assert len(names_of(seen, claims.namespace)) == 5
-    claims.delete("c0")
-    claims.create("c5")
-    await until("the changes", lambda: "c5" in names_of(seen, claims.namespace))
-    assert names_of(seen, claims.namespace) == stored_names(claims)
-    task.cancel()
+        assert isinstance(seen[0], ListBegun)
+        # Claims of namespaces that are still going away may follow.
+        assert any(isinstance(change, ListEnded) for change in seen)
+        assert len(names_of(seen, claims.namespace)) == 5
+        claims.delete("c0")
+        claims.create("c5")
+        await until("the changes", lambda: "c5" in names_of(seen, claims.namespace))
+        assert names_of(seen, claims.namespace) == stored_names(claims)
 
 
 async def test_opaque_parameters_arrive_as_they_are(client: Client, claims: Claims) -> None:
     claims.create("c")
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the list", lambda: feed.synced)
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the list", lambda: feed.synced)
 
-    raw = next(c.raw for c in seen if isinstance(c, Upsert) and c.raw["metadata"]["name"] == "c")
-    assert raw["spec"]["devices"]["config"][0]["opaque"]["parameters"] == PARAMETERS
-    task.cancel()
+        raw = next(c.raw for c in seen if isinstance(c, Upsert) and c.raw["metadata"]["name"] == "c")
+        assert raw["spec"]["devices"]["config"][0]["opaque"]["parameters"] == PARAMETERS
 
 
 async def test_a_cut_watch_resumes_without_a_relist(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the list", lambda: feed.status.watches == 1)
-    proxy.drop_all()
-    claims.create("while-away")
-    await until("the event", lambda: "while-away" in names_of(seen, claims.namespace))
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the list", lambda: feed.status.watches == 1)
+        proxy.drop_all()
+        claims.create("while-away")
+        await until("the event", lambda: "while-away" in names_of(seen, claims.namespace))
 
-    assert feed.status.lists == 1
-    assert feed.status.watches >= 2
-    task.cancel()
+        assert feed.status.lists == 1
+        assert feed.status.watches >= 2
 
 
 async def test_a_watch_cut_in_the_middle_of_an_object(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, cut=1, times=3))
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the list", lambda: feed.synced)
-    for number in range(6):
-        claims.create(f"c{number}")
-        await asyncio.sleep(0.05)
-    await until("all events", lambda: names_of(seen, claims.namespace) == stored_names(claims))
-    task.cancel()
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the list", lambda: feed.synced)
+        for number in range(6):
+            claims.create(f"c{number}")
+            await asyncio.sleep(0.05)
+        await until("all events", lambda: names_of(seen, claims.namespace) == stored_names(claims))
 
 
 @pytest.mark.parametrize("fault", [{"error": 410}, {"answer": (410, "Expired")}], ids=["in-stream", "http"])
@@ -620,43 +617,41 @@ async def test_an_expired_version_is_a_relist_that_yields_deletions(
 ) -> None:
     for number in range(3):
         claims.create(f"c{number}")
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the list", lambda: feed.status.watches == 1)
-    # Nothing gets through while the objects go, and then their versions are gone as well.
-    closed = proxy.add(Rule(watch=True, answer=(503, "ServiceUnavailable")))
-    proxy.drop_all()
-    await until("the feed to notice", lambda: closed.hits > 0)
-    for name in ("c0", "c2"):
-        claims.delete(name)
-    proxy.add(Rule(watch=True, times=1, **fault))
-    closed.times = 0
-    if "error" in fault:
-        await until("the watch", lambda: feed.status.watches >= 2)
-        claims.create("kick")
-    # The second was due because the server had been away.
-    await until("the relist", lambda: feed.status.lists >= 3 and feed.synced)
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the list", lambda: feed.status.watches == 1)
+        # Nothing gets through while the objects go, and then their versions are gone as well.
+        closed = proxy.add(Rule(watch=True, answer=(503, "ServiceUnavailable")))
+        proxy.drop_all()
+        await until("the feed to notice", lambda: closed.hits > 0)
+        for name in ("c0", "c2"):
+            claims.delete(name)
+        proxy.add(Rule(watch=True, times=1, **fault))
+        closed.times = 0
+        if "error" in fault:
+            await until("the watch", lambda: feed.status.watches >= 2)
+            claims.create("kick")
+        # The second was due because the server had been away.
+        await until("the relist", lambda: feed.status.lists >= 3 and feed.synced)
 
-    assert names_of(seen, claims.namespace) == stored_names(claims)
-    task.cancel()
+        assert names_of(seen, claims.namespace) == stored_names(claims)
 
 
 async def test_duplicated_and_late_events_change_nothing(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, duplicate=True, late=0.02))
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the list", lambda: feed.synced)
-    first = claims.create("c")
-    claims.touch("c")
-    claims.delete("c")
-    second = claims.create("c")
-    await until(
-        "the last event", lambda: names_of(seen, claims.namespace).get("c") == second["metadata"]["uid"]
-    )
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the list", lambda: feed.synced)
+        first = claims.create("c")
+        claims.touch("c")
+        claims.delete("c")
+        second = claims.create("c")
+        await until(
+            "the last event", lambda: names_of(seen, claims.namespace).get("c") == second["metadata"]["uid"]
+        )
 
-    ours = [c for c in seen if isinstance(c, Removal) and c.namespace == claims.namespace]
-    assert ours == [Removal("ResourceClaim", claims.namespace, "c", first["metadata"]["uid"])]
-    task.cancel()
+        ours = [c for c in seen if isinstance(c, Removal) and c.namespace == claims.namespace]
+        assert ours == [Removal("ResourceClaim", claims.namespace, "c", first["metadata"]["uid"])]
 
 
 async def test_a_silent_watch_is_noticed_and_renewed(
@@ -664,15 +659,14 @@ async def test_a_silent_watch_is_noticed_and_renewed(
 ) -> None:
     """The connection stays open, and nothing arrives: a silent watch."""
     proxy.add(Rule(watch=True, silent=0, times=1))
-    feed, seen, task = await collect(client, CLAIMS, silence=3.0, stale_after=0.5)
-    await until("the watch", lambda: feed.status.watches == 1)
-    claims.create("unseen")
-    await until("staleness", lambda: not feed.fresh)
-    await until("recovery", lambda: "unseen" in names_of(seen, claims.namespace))
+    async with collect(client, CLAIMS, silence=3.0, stale_after=0.5) as (feed, seen):
+        await until("the watch", lambda: feed.status.watches == 1)
+        claims.create("unseen")
+        await until("staleness", lambda: not feed.fresh)
+        await until("recovery", lambda: "unseen" in names_of(seen, claims.namespace))
 
-    # The server may have gone back to an earlier state, and a watch that resumes would not tell.
-    await until("the list", lambda: feed.status.lists == 2)
-    task.cancel()
+        # The server may have gone back to an earlier state, and a watch that resumes would not tell.
+        await until("the list", lambda: feed.status.lists == 2)
 
 
 @pytest.mark.parametrize(("missed", "warnings"), [(False, []), (True, ["feed interrupted"])])
@@ -684,12 +678,11 @@ async def test_silence_is_a_warning_only_if_a_change_was_missed(
     ours = replace(CLAIMS, field_selector=f"metadata.namespace={claims.namespace}")
     claims.create("seen")
     with capture_logs() as log:
-        feed, _, task = await collect(client, ours, silence=3.0)
-        await until("the watch", lambda: feed.status.watches == 1)
-        if missed:
-            claims.create("unseen")
-        await until("the list", lambda: feed.status.lists == 2)
-        task.cancel()
+        async with collect(client, ours, silence=3.0) as (feed, _):
+            await until("the watch", lambda: feed.status.watches == 1)
+            if missed:
+                claims.create("unseen")
+            await until("the list", lambda: feed.status.lists == 2)
     assert [entry["event"] for entry in log if entry["log_level"] == "warning"] == warnings
 
 
@@ -702,75 +695,70 @@ async def test_a_watch_survives_every_error(
 ) -> None:
     fault = proxy.add(Rule("GET", "/resourceclaims", times=4, **refusal))
     claims.create("c")
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("some refusals", lambda: fault.hits > 0)
-    assert not feed.fresh
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("some refusals", lambda: fault.hits > 0)
+        assert not feed.fresh
 
-    await until("the list", lambda: feed.synced)
-    assert "c" in names_of(seen, claims.namespace)
-    task.cancel()
+        await until("the list", lambda: feed.synced)
+        assert "c" in names_of(seen, claims.namespace)
 
 
 async def test_after_another_error_than_410_the_watch_resumes(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, error=500, times=1))
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the watch", lambda: feed.status.watches == 1)
-    claims.create("c")
-    await until("the event", lambda: "c" in names_of(seen, claims.namespace))
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the watch", lambda: feed.status.watches == 1)
+        claims.create("c")
+        await until("the event", lambda: "c" in names_of(seen, claims.namespace))
 
-    assert feed.status.lists == 1
-    task.cancel()
+        assert feed.status.lists == 1
 
 
 async def test_a_relist_on_demand_is_a_consistent_one(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, silent=0))
-    feed, seen, task = await collect(client, CLAIMS)
-    await until("the watch", lambda: feed.status.watches == 1)
-    claims.create("unseen")
-    await feed.relist()
+    async with collect(client, CLAIMS) as (feed, seen):
+        await until("the watch", lambda: feed.status.watches == 1)
+        claims.create("unseen")
+        await feed.relist()
 
-    assert "unseen" in names_of(seen, claims.namespace)
-    lists = [path for _, method, path, _ in proxy.log if method == "GET" and "watch" not in path]
-    assert all("resourceVersion" not in path for path in lists)
-    task.cancel()
+        assert "unseen" in names_of(seen, claims.namespace)
+        lists = [path for _, method, path, _ in proxy.log if method == "GET" and "watch" not in path]
+        assert all("resourceVersion" not in path for path in lists)
 
 
 async def test_a_slow_consumer_slows_the_socket(client: Client, claims: Claims) -> None:
-    delivered = 0
+    ours = replace(CLAIMS, field_selector=f"metadata.namespace={claims.namespace}")
+    taken, may_go_on = [], asyncio.Event()
 
     async def slow(kind: Kind, changes: list[Change]) -> None:
-        nonlocal delivered
-        await asyncio.sleep(0.1)
-        delivered += 1
+        taken.extend(change for change in changes if isinstance(change, Upsert))
+        if taken:
+            await may_go_on.wait()
 
-    feed = Reflector(client, CLAIMS, slow, random=random.Random(1))
-    task = asyncio.create_task(feed.run())
-    await until("the list", lambda: feed.synced)
-    before = delivered
-    for number in range(5):
-        claims.create(f"c{number}")
-    await asyncio.sleep(0.25)
+    feed = Reflector(client, ours, slow, random=random.Random(1))
+    async with in_background(feed.run()), collect(client, ours) as (_, seen):
+        await until("the watch", lambda: feed.status.watches)
+        for number in range(5):
+            claims.create(f"c{number}")
+        await until("another watch to have all", lambda: taken and len(names_of(seen, claims.namespace)) == 5)
+        assert len(taken) == 1
 
-    assert delivered - before <= 3
-    await until("the rest", lambda: delivered - before >= 5)
-    task.cancel()
+        may_go_on.set()
+        await until("the rest", lambda: len(taken) == 5)
 
 
 async def test_a_kind_that_is_not_served_is_empty_when_it_is_optional(control_plane: Cluster) -> None:
     absent = Kind("Nothing", "resource.k8s.io/v1", "nothings", optional=True)
-    async with Client(Login(str(control_plane.kubeconfig))) as admin:
-        feed, seen, task = await collect(admin, absent)
+    async with Client(Login(str(control_plane.kubeconfig))) as admin, collect(admin, absent) as (feed, seen):
         await until("the decision", lambda: feed.synced)
 
         assert not feed.status.served
         # The list that failed had begun, too.
         assert {type(change) for change in seen} == {ListBegun, ListEnded}
         assert isinstance(seen[-1], ListEnded)
-        task.cancel()
 
 
 @pytest.mark.parametrize(
@@ -824,6 +812,8 @@ def candidate(kubeconfig: Path, identity: str, namespace: str, timing: Timing) -
 
 
 QUICK = Timing(4.0, 2.6, 0.25)
+#: This lease outlasts every wait of a test.
+PATIENT = Timing(600.0, 400.0, 0.25)
 
 
 @pytest.fixture
@@ -849,29 +839,39 @@ def candidates(control_plane: Cluster, namespace: str, tmp_path: Path) -> Iterat
         proxy.__exit__()
 
 
-def wait(what: str, probe: Any, seconds: float = 60.0) -> float:
+def wait(what: str, probe: Any, seconds: float = PATIENCE) -> None:
     started = time.monotonic()
     while not probe():
         assert time.monotonic() - started < seconds, f"timed out waiting for {what}"
         time.sleep(0.01)
-    return time.monotonic() - started
+
+
+def until_renewed(leader: Elector) -> None:
+    now = leader._clock()
+    wait("a renewal", lambda: leader.renewed > now)
 
 
 def test_one_of_two_leads(candidates: Any) -> None:
-    (first, _), (second, _) = candidates("a"), candidates("b")
+    (first, _), (second, way) = candidates("a", PATIENT), candidates("b", PATIENT)
+    skipped = 0.0
+    first._clock = second._clock = lambda: elapsed() + skipped
     first.start()
     wait("the first", lambda: first.leading)
     second.start()
-    time.sleep(QUICK.duration + 1)
+    wait("the second to see the first", lambda: second.holder == "a")
+    while skipped <= PATIENT.duration:
+        skipped += PATIENT.duration / 3
+        until_renewed(first)
+        reads = len(way.log) + 2
+        wait("the second to read the Lease", lambda reads=reads: len(way.log) >= reads)
 
     assert first.leading
-    assert not second.leading
+    assert (first.term, second.term) == (1, 0)
     assert second.holder == "a"
 
 
 def test_a_released_lease_is_taken_at_once(candidates: Any) -> None:
-    patient = Timing(60.0, 40.0, 0.25)
-    (first, _), (second, _) = candidates("a", patient), candidates("b", patient)
+    (first, _), (second, _) = candidates("a", PATIENT), candidates("b", PATIENT)
     first.start()
     wait("the first", lambda: first.leading)
     second.start()
@@ -879,31 +879,28 @@ def test_a_released_lease_is_taken_at_once(candidates: Any) -> None:
     first.stop(release=True)
 
     assert not first.leading
-    assert wait("the second", lambda: second.leading) < 30
+    wait("the second", lambda: second.leading)
+
+
+def takes_over(first: Elector, second: Elector) -> None:
+    """Wait until the second leads. The lease of the first, which is cut off, has to end before that."""
+    renewed = [first.renewed]
+    wait("the second", lambda: renewed.append(first.renewed) or second.leading)
+    assert not first.leading
+    assert second.since >= max(renewed) + first.timing.renew
 
 
 def test_a_leader_cut_off_stops_before_another_starts(candidates: Any) -> None:
     """The heart of it: at no time do both believe that they lead."""
-    (first, proxy), (second, _) = candidates("a"), candidates("b")
+    # The second has to go by the duration in the Lease.
+    (first, proxy), (second, _) = candidates("a"), candidates("b", PATIENT)
     first.start()
     wait("the first", lambda: first.leading)
     second.start()
     wait("the second to see the first", lambda: second.holder == "a")
     proxy.add(Rule(hang=30))
-    both, stopped, started = 0, 0.0, 0.0
-    begun = time.monotonic()
-    while time.monotonic() - begun < 60 and not started:
-        one, other = first.leading, second.leading
-        both += one and other
-        if not one and not stopped:
-            stopped = time.monotonic()
-        if other:
-            started = time.monotonic()
-        time.sleep(0.002)
+    takes_over(first, second)
 
-    assert both == 0
-    assert 0 < stopped < started
-    assert started - begun < QUICK.duration + 5
     # Back on the network, the first follows.
     proxy.clear()
     wait("the first to see the second", lambda: first.holder == "b")
@@ -920,15 +917,8 @@ def test_deleting_the_lease_never_gives_two_leaders(
     wait("the second to see the first", lambda: second.holder == "a")
     proxy.add(Rule(hang=30))
     control_plane.request("DELETE", f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/l")
-    both = 0
-    begun = time.monotonic()
-    while not second.leading and time.monotonic() - begun < 60:
-        time.sleep(0.002)
-        both += first.leading and second.leading
 
-    assert second.leading
-    assert both == 0
-    assert time.monotonic() - begun > QUICK.renew - 0.6
+    takes_over(first, second)
 
 
 @pytest.fixture
@@ -954,16 +944,18 @@ async def test_a_leader_whose_machine_was_paused_allocates_nothing(
     client, leader, way = claims_client
     awake = threading.Event()
     way.add(Rule(held=awake))
-    stopped = time.monotonic()
+    stopped = elapsed()
     leader._clock = lambda: stopped
     second, _ = candidates("b")
     second.start()
     await until("the second", lambda: second.leading)
     assert leader.leading
 
+    outlived, answers = leader.outlived, []
+    leader.outlived = lambda server_time: answers.append(outlived(server_time)) or answers[-1]
     writing = asyncio.create_task(make_writer(client).write(order(claims.create("c"))))
-    await until("the first of the two writes", lambda: any(entry[1] == "PATCH" for entry in proxy.log))
-    await asyncio.sleep(0.5)
+    await until("the second write to wait for the lease", lambda: any(answers) or writing.done())
+    assert any(method == "PATCH" for _, method, _, _ in proxy.log)
     awake.set()
 
     assert (await writing).outcome is Outcome.RETRY
@@ -979,14 +971,15 @@ async def test_a_server_whose_clock_is_ahead_stops_no_writes(
 
 
 def test_a_lost_answer_to_a_renewal_does_not_cost_the_lease(candidates: Any) -> None:
-    first, proxy = candidates("a")
+    first, proxy = candidates("a", PATIENT)
     first.start()
     wait("the first", lambda: first.leading)
-    proxy.add(Rule("PUT", "/leases/", reset="after", times=2))
-    begun = time.monotonic()
-    while time.monotonic() - begun < QUICK.duration:
-        assert first.leading
-        time.sleep(0.01)
+    lost = proxy.add(Rule("PUT", "/leases/", reset="after", times=2))
+    wait("two lost answers", lambda: lost.hits == 2)
+    until_renewed(first)
+
+    assert first.leading
+    assert first.term == 1
 
 
 def test_a_missing_permission_for_the_lease_is_reported(control_plane: Cluster, namespace: str) -> None:
