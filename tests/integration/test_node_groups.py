@@ -121,7 +121,7 @@ def test_placeholders_come_and_go_with_the_pods_that_need_them(fleet):
     asks(fleet, 0)
     fleet.end("a")
     fleet.until_running()
-    fleet.stays("the keep pod of the last holder", lambda: fleet.kept() == {node}, 2)
+    fleet.stays_through_two_plans("the keep pod of the last holder", lambda: fleet.kept() == {node})
     fleet.end("b")
     fleet.until("no placeholder", lambda: not fleet.placeholders())
     fleet.run("d")
@@ -136,12 +136,12 @@ def test_the_maximum_holds_across_a_restart(fleet, restart):
     asks(fleet, 1)
     before = {pod["metadata"]["uid"] for pod in fleet.placeholders()}
     restart()
-    fleet.stays(
-        "the same pods", lambda: {pod["metadata"]["uid"] for pod in fleet.placeholders()} == before, 3
+    fleet.stays_through_two_plans(
+        "the same pods", lambda: {pod["metadata"]["uid"] for pod in fleet.placeholders()} == before
     )
     add_nodes(fleet, 1)
     fleet.until_served(4)
-    fleet.stays("no ask pod", lambda: not fleet.pods(ASK), 2)
+    fleet.stays_through_two_plans("no ask pod", lambda: not fleet.pods(ASK))
     fleet.declare(maxNodes=4)
     asks(fleet, 2)
     fleet.until("no limit", lambda: fleet.condition("Limited") == ("False", "BelowMaxNodes"))
@@ -200,7 +200,9 @@ def test_a_deleted_group_leaves_no_placeholder(fleet):
     asks(fleet, 2)
     fleet.delete_group()
     fleet.until("no placeholder", lambda: not fleet.placeholders())
-    fleet.stays("only the apps", lambda: not fleet.placeholders() and len(fleet.running()) == 2, 2)
+    fleet.stays_through_two_plans(
+        "only the apps", lambda: not fleet.placeholders() and len(fleet.running()) == 2
+    )
 
 
 def test_a_scheduling_gate_on_pause_pods_is_reported_before_the_first_node(fleet):
@@ -281,7 +283,7 @@ def test_a_limit_range_costs_no_second_ask_pod(fleet, minimum, memory):
         fleet.declare()
         fleet.run("a", cpu="1")
         refused_by_the_scheduler(fleet)
-        fleet.stays("one ask pod", lambda: fleet.asked == 1, 2)
+        fleet.stays_through_two_plans("one ask pod", lambda: fleet.asked == 1)
         (ask,) = fleet.pods(ASK)
         assert ask["spec"]["containers"][0]["resources"]["requests"] == {"cpu": "1", "memory": memory}
 

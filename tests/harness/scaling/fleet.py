@@ -5,10 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
 from e2e import local
-from e2e.cluster import Cluster, wait_for
+from e2e.cluster import PATIENCE, Cluster, wait_for
 from e2e.names import fresh
 from harness.adopted import rule
 from harness.operator import MERGE, ROOT, SUBNET, Site, command, eventually
@@ -50,7 +51,7 @@ def limit_range(cluster: Cluster, **limits: Json) -> Iterator[None]:
 class Fleet:
     """Nodes and pods are read from the census, and lag behind the API server for a moment."""
 
-    patience = 60.0
+    patience = PATIENCE
 
     def __init__(self, machines: Machines, machine: Machine) -> None:
         self.name, self.cluster, self._machines = fresh("t-"), machines.cluster, machines
@@ -232,6 +233,19 @@ class Fleet:
             self._machines.check()
             assert probe(), f"expected for {seconds} s: {what}"
             time.sleep(0.1)
+
+    def stays_through_two_plans(self, what: str, probe: Callable[[], object]) -> None:
+        """A new group gets its status from a plan that has begun after its creation."""
+
+        def planned(name: str) -> bool:
+            assert probe(), f"expected to stay: {what}"
+            return self.cluster.request("GET", f"{GROUPS}/{name}")["status"]["observedGeneration"] == 1
+
+        for name in (fresh("turn-"), fresh("turn-")):
+            self.cluster.request("POST", GROUPS, node_group(name, deviceClassNames=[name]))
+            self.until("a later plan", partial(planned, name))
+            self.cluster.request("DELETE", f"{GROUPS}/{name}")
+        assert probe(), f"expected to stay: {what}"
 
     def report(self) -> str:
         """The numbers, then all that has happened."""
