@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from e2e import cgroups, hostprograms, local, namespaces, paths, processes
-from e2e.cluster import Cluster, wait_for
+from e2e.cluster import PATIENCE, Cluster, wait_for
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
@@ -130,7 +130,7 @@ def test_interrupted_up_leaves_nothing(host: Host, component: str) -> None:
         time.sleep(0.5)
     start.send_signal(signal.SIGINT)
     # The earliest one may come before Python has set its handlers; nothing is started by then.
-    assert start.wait(timeout=30) in (130, -signal.SIGINT)
+    assert start.wait(timeout=PATIENCE) in (130, -signal.SIGINT)
     assert look() == host
     assert processes.find(paths.cluster_dir(NAMES[0])) == []
 
@@ -152,7 +152,7 @@ def test_down_works_after_everything_was_killed(host: Host) -> None:
     processes.stop(cluster.folder, lambda process: process.program != processes.SHIM, signal.SIGKILL, 0)
     assert processes.find(cluster.folder), "shims live on"
     down = command("down", "--name", NAMES[0])
-    assert down.wait(timeout=30) == 0
+    assert down.wait(timeout=PATIENCE) == 0
     assert look() == host
 
 
@@ -161,7 +161,7 @@ def test_an_interrupted_down_finishes(host: Host) -> None:
     down = command("down", "--name", NAMES[0])
     time.sleep(0.35)
     down.send_signal(signal.SIGINT)
-    down.wait(timeout=30)
+    down.wait(timeout=PATIENCE)
     if paths.cluster_dir(NAMES[0]).exists():  # interrupted before it had begun: all is there, not half of it
         assert local.attach(NAMES[0]).request("GET", "/readyz") == "ok"
     else:
@@ -185,6 +185,8 @@ def test_a_node_s_group_has_hugetlb_on_version_2(tmp_path: Path) -> None:
     python = [sys.executable, "-c", GROUP_OF_A_NODE, str(tmp_path), f"dra-e2e-{NAMES[0]}"]
     script = f'mount -t cgroup2 none {tmp_path}\n{reset}\nexec "$@"'
     command = ["unshare", "--mount", "sh", "-euc", script, "sh", *python]
-    run = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, timeout=30)
+    run = subprocess.run(
+        command, cwd=Path(__file__).parents[2], capture_output=True, text=True, timeout=PATIENCE
+    )
     assert run.returncode == 0, run.stderr
     assert "hugetlb" not in run.stdout.split()

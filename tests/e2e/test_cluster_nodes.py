@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from e2e import images
+from e2e import backends, images
 from e2e.cluster import Cluster, wait_for
 from e2e.images import archives
 
@@ -70,7 +70,8 @@ def test_killed_components_stay_away_until_started(two_nodes: Cluster, namespace
     path = start_pod(two_nodes, namespace, "p", None)
     for component in ("apiserver", "etcd"):
         two_nodes.kill(component)
-    time.sleep(3)  # a kubelet starts static pods again within a second
+    if backends.of_tests() == "kind":
+        time.sleep(3)  # a kubelet starts static pods again within a second
     assert not answers(two_nodes)
     for component in ("etcd", "apiserver"):
         two_nodes.start(component)

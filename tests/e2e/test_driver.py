@@ -7,7 +7,6 @@ starts the driver on node-a as the manifests would, and at its end nothing may b
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -301,6 +300,7 @@ def test_same_claim_name_with_a_new_uid(stage: Stage) -> None:
     """The real kubelet with a claim that was deleted and created again under its name."""
     stage.start()
     path = f"/apis/resource.k8s.io/v1/namespaces/{stage.namespace}/resourceclaims/nic"
+    named = f"{path.removesuffix('/nic')}?fieldSelector=metadata.name=nic"
     for subnet, device in (("A", "eth1"), ("B", "eth2")):
         claim = create_claim(stage.cluster, stage.namespace, "nic", [nic_config(subnet)])
         allocate(stage.cluster, claim, NODE, device)
@@ -309,7 +309,7 @@ def test_same_claim_name_with_a_new_uid(stage: Stage) -> None:
         assert stage.environment("user")["NIC_SUBNET"] == subnet
         stage.delete("user")
         stage.cluster.request("DELETE", path)
-        time.sleep(0.1)
+        wait_for("the claim to go", lambda: not stage.cluster.request("GET", named)["items"])
 
 
 def test_thirty_claims_and_thirty_pods_of_one_claim(stage: Stage) -> None:

@@ -26,6 +26,8 @@ import aiohttp
 import yaml
 from aiohttp import web
 
+from e2e.cluster import PATIENCE
+
 Json = dict[str, Any]
 
 
@@ -110,7 +112,7 @@ class FaultProxy:
 
     def __enter__(self) -> FaultProxy:
         self._thread.start()
-        if not self._ready.wait(10):
+        if not self._ready.wait(PATIENCE):
             raise RuntimeError("the proxy did not start")
         return self
 

@@ -105,7 +105,7 @@ def test_command_files_and_metrics_agree(control_plane, namespace, tmp_path):
         assert answer(site, kubeconfig, "-f", str(tmp_path / "dump.yaml")) == live
         metrics = as_metrics(live) | {("surplus_devices",): len(live["drains"])}
         with suppress(AssertionError):  # the comparison below shows the difference
-            eventually("equal metrics", lambda: scraped(process, site.driver) == metrics, 40)
+            eventually("equal metrics", lambda: scraped(process, site.driver) == metrics)
         assert scraped(process, site.driver) == metrics
         assert process.metric("pod_wait_seconds_count", site.driver) == 2
 

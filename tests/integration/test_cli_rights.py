@@ -20,7 +20,7 @@ from harness import operator
 from harness.nic import allocate
 from harness.operator import FINALIZER, MERGE, RBAC, Site, eventually
 
-from e2e.cluster import Cluster
+from e2e.cluster import PATIENCE, Cluster
 
 pytestmark = pytest.mark.integration
 
@@ -104,9 +104,7 @@ def unseen(content: Json) -> dict[str, str | None]:
 def test_commands_work_with_the_role_view_alone(story: Story) -> None:
     """Aggregation gives whoever may view the cluster all of ``locks``, and ``explain`` but for the nodes."""
     viewer = story.caller("viewer", role="view")
-    eventually(
-        "the roles to be aggregated", lambda: command("locks", viewer, "--pool", story.there)[0] == 0, 30
-    )
+    eventually("the roles to be aggregated", lambda: command("locks", viewer, "--pool", story.there)[0] == 0)
     content = read("locks", viewer)
     assert devices(story, content) == {"eth1": {"subnet": "b"}, "eth2": None}
     assert unseen(content) == {}
@@ -220,14 +218,14 @@ def test_watch_prints_a_line_for_every_change(story: Story) -> None:
     reader = threading.Thread(target=lambda out: [lines.put(line) for line in out], args=(process.stdout,))
     reader.start()
     try:
-        assert devices(story, json.loads(lines.get(timeout=30)))["eth2"] is None
+        assert devices(story, json.loads(lines.get(timeout=PATIENCE)))["eth2"] is None
         story.hold(story.namespace, "new", "c", "eth2")
-        assert devices(story, json.loads(lines.get(timeout=30)))["eth2"] == {"subnet": "c"}
+        assert devices(story, json.loads(lines.get(timeout=PATIENCE)))["eth2"] == {"subnet": "c"}
         story.let_go(story.namespace, "new")
-        content = json.loads(lines.get(timeout=30))
+        content = json.loads(lines.get(timeout=PATIENCE))
         assert devices(story, content)["eth2"] is None
         jsonschema.validate(content, schemas.closed("locks"))
     finally:
         process.terminate()
-        process.wait(10)
-        reader.join(10)
+        process.wait(PATIENCE)
+        reader.join(PATIENCE)

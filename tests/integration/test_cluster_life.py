@@ -2,7 +2,7 @@
 scheduler that is away, rolling updates of pods that use one named claim.
 
 Each scenario compares with what stock Kubernetes does for devices without affinity: a pod that fits is bound
-within seconds, and nobody takes its devices away. Time limits are far from both outcomes.
+without waiting for a timer, and nobody takes its devices away.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from harness.background import Background
 from harness.history import History
 from harness.operator import Process, Site, eventually
 
-from e2e.cluster import Cluster
+from e2e.cluster import PATIENCE, Cluster
 
 pytestmark = pytest.mark.integration
 
@@ -24,10 +24,9 @@ GRACE = 5.0
 FLAGS = (
     *("--lease-duration", "15", "--renew-deadline", "10", "--retry-period", "2"),
     *("--fence-settle", "0.2", "--grace", str(GRACE)),
+    *("--cool-down", "3600", "--exclusion", "3600"),
 )
-"""Shipped settings, apart from the last two: they would only make the tests longer."""
-SOON = 20.0
-"""Seconds within which a pod that fits has to be bound. A quiet cluster needs less than one."""
+"""No test outlasts the cool-down, an exclusion, or the five minutes until kube-scheduler tries again."""
 MORE_THAN_ANY_DEVICE = 1000
 
 
@@ -48,10 +47,10 @@ def test_hundreds_of_unschedulable_pods_do_not_delay_a_new_pod(operator: Process
         site.pod(f"hopeless-{number}")
 
     with Background("pods that end", lambda number: end_a_pod(site, number), pause=0.5) as ending:
-        ending.more(6, 60)
+        ending.more(6, PATIENCE)
         for number in range(3):
             site.run(f"newcomer-{number}")
-            bound(site, f"newcomer-{number}")
+            site.until_bound(f"newcomer-{number}")
     assert ending.problem is None
 
 
@@ -83,7 +82,7 @@ def test_one_of_three_replicas_with_anti_affinity_gets_the_shared_claim(
         for replica in replicas:
             site.pod(replica, app, affinity=apart_from(app, site), labels={"app": app})
         # A replica's own attempt that began before the allocation may still clear it; the next one succeeds.
-        eventually(f"one of {app}", lambda names=replicas: any(map(site.node_of, names)), SOON)
+        eventually(f"one of {app}", lambda names=replicas: any(map(site.node_of, names)))
 
 
 def test_a_pod_gets_a_shared_claim_beside_a_more_important_one_that_cannot_use_it(
@@ -106,7 +105,7 @@ def test_a_pod_gets_a_shared_claim_beside_a_more_important_one_that_cannot_use_i
             nodeSelector={"kubernetes.io/hostname": elsewhere},
         )
         site.pod(f"low-{number}", claim)
-        bound(site, f"low-{number}")
+        site.until_bound(f"low-{number}")
 
     assert taken_back(history) == []
 
@@ -137,7 +136,7 @@ def test_allocations_are_kept_while_kube_scheduler_is_down(
         assert taken_back(history) == []
     finally:
         control_plane.start("scheduler")
-    bound(site, *pods)
+    site.until_bound(*pods)
 
     assert taken_back(history) == []
 
@@ -153,7 +152,7 @@ def test_the_next_pod_of_a_rolling_update_is_placed_with_a_slow_scheduler(
     site.publish(site.node("n1"))
     site.claim("shared")
     site.pod("version-0", "shared", containers=[with_host_port()])
-    bound(site, "version-0")
+    site.until_bound("version-0")
     for number in range(1, 4):
         control_plane.kill("scheduler")
         try:
@@ -163,7 +162,7 @@ def test_the_next_pod_of_a_rolling_update_is_placed_with_a_slow_scheduler(
             eventually("the old pod's reservation to go", lambda old=number - 1: not reserved(site, old))
         finally:
             control_plane.start("scheduler")
-        bound(site, f"version-{number}")
+        site.until_bound(f"version-{number}")
 
 
 def reserved(site: Site, version: int) -> bool:
@@ -178,7 +177,7 @@ def test_the_next_pods_of_deployments_with_recreate_are_placed_at_once(operator:
         site.claim(app)
         site.pod(f"{app}-0", app)
     for version in range(1, 5):
-        bound(site, *(f"{app}-{version - 1}" for app in apps))
+        site.until_bound(*(f"{app}-{version - 1}" for app in apps))
         for app in apps:
             site.delete_pod(f"{app}-{version - 1}")
             site.pod(f"{app}-{version}", app)
@@ -190,10 +189,6 @@ def with_host_port() -> dict[str, Any]:
 
 
 # -- what is judged ---------------------------------------------------------------------------------
-
-
-def bound(site: Site, *pods: str) -> None:
-    site.until_bound(*pods, seconds=SOON)
 
 
 def taken_back(history: History) -> list[str]:

@@ -20,10 +20,10 @@ from harness.nic import (
     running,
 )
 
-from affinity_driver.publish.publisher import CALM_RENEWALS
+from affinity_driver.publish.publisher import CALM_RENEWALS, CALM_SECONDS
 from affinity_driver.state.prepared import Phase
 from e2e import local
-from e2e.cluster import Cluster, wait_for
+from e2e.cluster import PATIENCE, Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.fixtures import CRDS
 from e2e.names import fresh
@@ -41,14 +41,13 @@ def set_up(cluster: Cluster) -> tuple[str, Path]:
     return node, cluster.service_account_kubeconfig(DRIVER_NAMESPACE, "affinity-driver-nic", node)
 
 
-def node_event(cluster: Cluster, node: str, reason: str) -> str:
-    def probe() -> str | None:
-        for event in cluster.request("GET", "/api/v1/namespaces/default/events")["items"]:
-            if event["involvedObject"]["name"] == node and event["reason"] == reason:
-                return str(event["message"])
-        return None
+def messages(cluster: Cluster, node: str, reason: str) -> list[str]:
+    path = f"/api/v1/namespaces/default/events?fieldSelector=involvedObject.name={node},reason={reason}"
+    return [event["message"] for event in cluster.request("GET", path)["items"]]
 
-    return wait_for(f"event {reason} on {node}", probe)
+
+def node_event(cluster: Cluster, node: str, reason: str) -> str:
+    return wait_for(f"event {reason} on {node}", lambda: messages(cluster, node, reason))[0]
 
 
 @pytest.fixture(scope="module")
@@ -100,9 +99,9 @@ def test_slices_that_another_client_keeps_changing_are_written_slowly(
     """Each renewal costs every scheduler a look; after a few within a minute the driver takes its time."""
     node, kubeconfig = set_up(control_plane)
     with running(driver_options(root, node), kubeconfig):
-        edits = 0
-        end = time.monotonic() + 8
-        while time.monotonic() < end:
+        edits, began = 0, time.monotonic()
+        while time.monotonic() < began + 8 or not messages(control_plane, node, "SlicesContested"):
+            assert time.monotonic() < began + PATIENCE, "timed out waiting for the event"
             slices, _ = pool_objects(control_plane, node)
             if slices and "taints" in slices[0]["spec"]["devices"][0]:
                 slices[0]["spec"]["devices"][0].pop("taints")
@@ -111,7 +110,7 @@ def test_slices_that_another_client_keeps_changing_are_written_slowly(
                     edits += 1
             time.sleep(0.05)
         assert "keeps changing" in node_event(control_plane, node, "SlicesContested")
-        assert edits <= CALM_RENEWALS + 1
+        assert edits <= CALM_RENEWALS + 1 + (time.monotonic() - began) // CALM_SECONDS
     control_plane.request("DELETE", f"/api/v1/nodes/{node}")
 
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
-import time
 import urllib.error
 import urllib.request
 import uuid
@@ -171,18 +171,21 @@ class TestUpgrade:
         flags = ("--publish-unregistered", "--fence-settle=0")
         with process(control_plane, root, node, "nic", *flags, POD_UID="old") as old:
             wait_for("two devices", lambda: published(2))
+            wait_for("its log", lambda: "writes" in (root / "log").read_text())
             first = generations[-1]
             with process(control_plane, root, node, "nic", "--devices=3", *flags, POD_UID="new"):
                 log = root / "log"
                 wait_for("it waits", lambda: b"another process publishes" in log.read_bytes())
-                end = time.monotonic() + 2
-                while time.monotonic() < end:
-                    assert published(2)
-                    time.sleep(0.05)
+                wait_for("it serves", lambda: answering(root, uid="new"))
+                assert published(2)
                 assert set(generations) == {first}
                 old.send_signal(signal.SIGTERM)
                 wait_for("three devices", lambda: published(3))
                 assert old.wait(60) == 0
+        _, _, since = log.read_text().partition("another process publishes")
+        beside, stopping, _ = since.partition("stopping")
+        assert stopping
+        assert not re.search("published.*writes", beside), "the new one has published beside the old one"
         assert generations == sorted(generations)
         assert generations[-1] == first + 1
 

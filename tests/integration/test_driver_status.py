@@ -181,7 +181,7 @@ def test_a_missing_permission_for_the_status_fails_no_prepare(nic: NodeDriver) -
             assert nic.kubelet.prepare(claim)[claim["metadata"]["uid"]].error == ""
             return outcome(nic, "retried") > 0
 
-        wait_for("a write refused", refused, 20, pause=0.5)
+        wait_for("a write refused", refused, pause=0.5)
         assert entries(nic, claim) == []
         found = nic.cluster.request("GET", "/api/v1/namespaces/default/events")["items"]
         texts = [item["message"] for item in found if item["reason"] == "StatusForbidden"]

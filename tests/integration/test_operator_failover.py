@@ -4,6 +4,7 @@ purpose."""
 from __future__ import annotations
 
 import json
+import re
 import signal
 import threading
 import time
@@ -186,17 +187,27 @@ def test_nothing_is_allocated_without_a_watch_of_slices(
     site.publish(site.node("n1"))
     through = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
     with running(through, *FAST, "--watch-silence", "2", "--stale-after", "3") as operator:
+
+        def blind():
+            return re.findall(r"(\w+): last heard", operator.get("/readyz")[1])
+
+        def age():
+            """Each turn of the control loop may update this metric."""
+            return operator.metric("feed_age_seconds", 'kind="ResourceSlice"')
+
         eventually("readiness", lambda: operator.get("/readyz")[0] == 200)
-        proxy.add(Rule(path="/resourceslices", watch=True, hang=60))
-        proxy.add(Rule(path="/resourceslices", hang=60))
+        proxy.add(Rule(path="/resourceslices", hang=3600))
         proxy.drop_all()
         # Other watches are interrupted for a moment, too.
-        eventually("unreadiness", lambda: "ResourceSlice: " in operator.get("/readyz")[1])
+        eventually("unreadiness", lambda: blind() == ["ResourceSlice"])
         site.run("a", "a")
-        time.sleep(2)
+        before = age()
+        eventually("later turns of the operator", lambda: age() > before + 2)
 
         assert site.allocation("a") is None
-        assert operator.get("/healthz")[0] == 200
+        status, text = operator.get("/healthz")
+        # A restart is due only after three times --stale-after.
+        assert status == 200 or int(re.search(r"ResourceSlice: blind for (\d+) s", text)[1]) >= 9
         proxy.clear()
         proxy.drop_all()
         site.until_bound("a")

@@ -1,7 +1,6 @@
 """A claim leaves a node that kube-scheduler refused, but never while a bind to that node is possible."""
 
 import threading
-import time
 
 import pytest
 from harness.faults import FaultProxy, Rule
@@ -88,18 +87,25 @@ def test_a_claim_moves_if_the_scheduler_skips_the_refusal_after_its_clear(site, 
     assert site.node_of("pod") == site.allocation("pod")[0] == right
 
 
-def test_a_claim_stays_if_the_live_pod_has_a_node(site, scheduler, proxy):
+def test_a_claim_stays_if_the_live_pod_has_a_node(site, scheduler, proxy, operator):
     """Another scheduler binds the pod while the operator's watch of pods is late."""
     wrong, _, clear = wrong_choice(site, scheduler)
     check = proxy.add(Rule("GET", f"/{site.namespace}/pods", held=threading.Event()))
+
+    def steps():
+        return check.hits + operator.said("follow-up failed")
+
     clear.set()
     eventually("the live check", lambda: check.hits)
     OPERATOR_SEES_PODS.clear()
     try:
         binding = {"metadata": {"name": "pod"}, "target": {"name": wrong}}
         site.cluster.request("POST", site.path("pod", "pod", "binding"), binding)
+        before = steps()
         check.held.set()
-        time.sleep(2)
+        eventually(
+            "the next step for the pod, which begins when the check has ended", lambda: steps() > before
+        )
     finally:
         OPERATOR_SEES_PODS.set()
 

@@ -1,5 +1,6 @@
 """kube-scheduler preempts for a pod whose claim the operator has allocated."""
 
+import re
 import threading
 import time
 
@@ -135,7 +136,7 @@ def test_waking_does_not_hide_a_held_bind(site, scheduler, proxy, through, late)
         eventually("the end of the wake", lambda: operator.said("wake by nomination"))
         taint = {"spec": {"taints": [{"key": "drain", "effect": "NoExecute"}]}}
         site.cluster.request("PATCH", f"/api/v1/nodes/{node}", taint, content_type=MERGE)
-        time.sleep(2)
+        site.until_later_turn()
         assert nomination(site, "high") == node
         bind.held.set()
         site.until_bound("high")
@@ -149,10 +150,11 @@ def test_a_pod_that_fits_costs_two_writes(site, proxy, through):
     with running(through, *FLAGS):
         preemptor(site, "high")
         site.until_bound("high")
-        time.sleep(1)
+        site.until_later_turn()
 
-    sent = [method for _, method, path, _ in proxy.log if site.namespace in path]
-    assert sent == ["PATCH", "PUT"]
+    sent = [(method, path) for _, method, path, _ in proxy.log if site.namespace in path]
+    assert [method for method, path in sent if not re.search("turn-|/events", path)] == ["PATCH", "PUT"]
+    assert site.events("high") == []
 
 
 @pytest.mark.parametrize("case", ["control", "shared", "shared and ordinary"])

@@ -48,7 +48,9 @@ def test_a_slow_binding_keeps_its_device(operator: Process, site: Site) -> None:
     site.run("slow", "a", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
     eventually("the nomination", lambda: site.get_pod("slow")["status"].get("nominatedNodeName"))
     site.run("other", "b")
-    time.sleep(3 * GRACE)
+    eventually("the other pod to wait", lambda: site.condition_of("other"))
+    time.sleep(2 * GRACE)
+    site.until_later_turn()
     assert site.allocation("slow") == (node, "eth1")
 
     volume = {"storageClassName": storage, "accessModes": ["ReadWriteOnce"], "capacity": size}
@@ -122,7 +124,7 @@ def test_pods_are_placed_while_kube_controller_manager_is_down(
         site.run("b", "b")
         site.until_bound("b")
         site.run("c", "c")
-        time.sleep(2)
+        eventually("the refusal", lambda: site.condition_of("c"))
         assert not site.node_of("c")
     site.until_bound("c")
 

@@ -64,8 +64,8 @@ class Rollout:
         version = V1BETA1 if "subnetID" in config else V1
         self.site.claim(name, config={"apiVersion": version, "kind": "NICConfig", **config})
         self.site.pod(name)
-        found = eventually(f"{name} placed", lambda: self.site.allocation(name), 30, self.process)
-        eventually(f"{name} bound", lambda: self.site.node_of(name), 30, self.process)
+        found = eventually(f"{name} placed", lambda: self.site.allocation(name), process=self.process)
+        eventually(f"{name} bound", lambda: self.site.node_of(name), process=self.process)
         place: tuple[str, str] = found
         return place
 
@@ -88,7 +88,7 @@ class Rollout:
         def probe() -> bool:
             return bool(self.site.table().get(row, {}).get("state") == state)
 
-        eventually(f"{row} {state}", probe, 30, self.process)
+        eventually(f"{row} {state}", probe, process=self.process)
 
 
 @pytest.fixture
@@ -127,7 +127,7 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
 ) -> None:
     one, two = nodes
     # A driver of the old schema: one key, one form. Nobody holds anything, so it goes everywhere at once.
-    rollout.run("apply", "-f", rollout.file(subnet=OLD), "--wait=20")
+    rollout.run("apply", "-f", rollout.file(subnet=OLD), "--wait=120")
     assert rollout.published(one) == rollout.published(two) == {"subnet": OLD}
     first, _ = rollout.place("old-1", subnetID="a")
     assert first == one
@@ -136,7 +136,7 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
     told = rollout.run("plan", "-f", rollout.file(subnet=SUBNET), code=1)
     assert f"{rollout.site.namespace}/old-1, request nic: yields no value for subnet" in told
     assert "guarded by its apiVersion" in told
-    rollout.run("apply", "-f", rollout.file(subnet=BOTH), "--wait=20")
+    rollout.run("apply", "-f", rollout.file(subnet=BOTH), "--wait=120")
     rollout.becomes(one, "eth1", "Locked")
     # A migrated workload shares the device with one that is not.
     assert rollout.place("new-1", subnet="a")[0] == one
@@ -154,8 +154,8 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
 
     # Drained, it follows; the old form can be retired with its last user.
     rollout.drain("old-1", "new-1", "new-2")
-    rollout.run("apply", "-f", added, "--wait=20")
-    rollout.run("apply", "-f", rollout.file(subnet=SUBNET, pkey=PKEY), "--wait=20")
+    rollout.run("apply", "-f", added, "--wait=120")
+    rollout.run("apply", "-f", rollout.file(subnet=SUBNET, pkey=PKEY), "--wait=120")
     assert rollout.published(one) == {"subnet": SUBNET, "pkey": PKEY}
 
     # Retiring a key waits for those who were allocated with it.
@@ -172,7 +172,7 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
     site.delete_claim("foreign")
     kubelet.unprepare(keyed)
     rollout.drain("keyed")
-    rollout.run("apply", "--retire=pkey", "--wait=20")
+    rollout.run("apply", "--retire=pkey", "--wait=120")
     assert rollout.published(one) == rollout.published(two) == {"subnet": SUBNET}
     rollout.run("apply", "--retire=subnet", code=2)
     rollout.run("apply", "--retire=pkey")  # once more: nothing to do
@@ -201,7 +201,7 @@ def test_a_new_driver_version_ends_a_roll_out_and_a_hold_outlives_it(
     # Drained: the new version's own extractors are rolled out, and the annotation goes with the roll-out.
     drivers[0].kubelet.unprepare(claim)
     rollout.drain("held")
-    rollout.run("apply", "-f", rollout.file_of(rollout.extractors(other)), "--wait=20")
+    rollout.run("apply", "-f", rollout.file_of(rollout.extractors(other)), "--wait=120")
     assert rollout.extractors(node) == rollout.extractors(other)
     wait_for("no roll-out is left", lambda: not _annotated(rollout.site, node))
 

@@ -16,7 +16,7 @@ from harness.adopted import DRIVERS
 from harness.operator import MERGE, eventually
 from harness.webhook import CONFIGURATION, SECRET, SLICES, refuses, serving, slice_of
 
-from e2e.cluster import Cluster
+from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
 
 GOOD = 'object.kind == "NICConfig" ? object.subnet : ""'
@@ -142,10 +142,10 @@ def served(cluster: Cluster) -> x509.Certificate:
 def test_renewing_the_certificate_interrupts_no_request(control_plane: Cluster, account: Path) -> None:
     with serving(control_plane, account, "--certificate-lifetime=12", "--certificate-check=1") as process:
         until = time.monotonic() + 14
-        while time.monotonic() < until:
+        while time.monotonic() < until or process.said('"event": "serving"') < 2:
+            assert time.monotonic() < until + PATIENCE, "timed out waiting for the renewal"
             assert refuses(control_plane), process.log
             time.sleep(0.25)
-        assert process.said('"event": "serving"') >= 2
     trusted = control_plane.request("GET", CONFIGURATION)["webhooks"][0]["clientConfig"]["caBundle"]
     assert len(x509.load_pem_x509_certificates(base64.b64decode(trusted))) == 2
 
