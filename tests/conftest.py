@@ -10,7 +10,14 @@ import hypothesis
 import pytest
 import structlog
 
-pytest_plugins = ["harness.policy", "harness.stages", "harness.unit_stage", "harness.shuffle", "e2e.fixtures"]
+pytest_plugins = [
+    "harness.policy",
+    "harness.stages",
+    "harness.unit_stage",
+    "harness.shuffle",
+    "harness.leftovers",
+    "e2e.fixtures",
+]
 
 # Tests start hundreds of Python processes. Without bytecode, each compiles its libraries for seconds.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
