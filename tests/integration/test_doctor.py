@@ -65,7 +65,9 @@ def test_a_missing_right(control_plane: Cluster) -> None:
         (finding,) = examine(kubeconfig, "rights")
         assert finding["found"].endswith("associated-node:patch resourceclaims/driver.resource.k8s.io")
     finally:
-        control_plane.request("PUT", ROLE, {**role, "metadata": {"name": "affinity-driver-nic"}})
+        control_plane.request(
+            "PUT", ROLE, {**role, "metadata": {key: role["metadata"][key] for key in ("name", "labels")}}
+        )
 
 
 @pytest.fixture(scope="module")

@@ -38,8 +38,10 @@ def nic(control_plane: Cluster) -> Iterator[RunningDriver]:
         running(driver_options(Path(folder), name), kubeconfig) as made,
     ):
         wait_for("published", complete(control_plane, name))
-        made.kubelet.prepare(nic_claim(control_plane, "default", name, "a"))
+        claim = nic_claim(control_plane, "default", name, "a")
+        made.kubelet.prepare(claim)
         yield made
+    control_plane.request("DELETE", control_plane.api.resource_path(claim))
     control_plane.request("DELETE", f"/api/v1/nodes/{name}")
 
 

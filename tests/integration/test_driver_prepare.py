@@ -236,7 +236,7 @@ def test_claims_cannot_be_read_without_rights(nic: NodeDriver) -> None:
                 break
         assert "403 Forbidden" in error
     finally:
-        stored["metadata"] = {"name": stored["metadata"]["name"]}
+        stored["metadata"] = {key: stored["metadata"][key] for key in ("name", "labels")}
         nic.cluster.request("POST", binding.rpartition("/")[0], stored)
         for _ in range(100):
             if nic.prepare(claim) == "":

@@ -187,7 +187,7 @@ def test_a_missing_permission_for_the_status_fails_no_prepare(nic: NodeDriver) -
         texts = [item["message"] for item in found if item["reason"] == "StatusForbidden"]
         assert any("associated-node:patch on resourceclaims/driver" in text for text in texts)
     finally:
-        role["metadata"] = {"name": "affinity-driver-nic"}
+        role["metadata"] = {key: role["metadata"][key] for key in ("name", "labels")}
         nic.cluster.request("PUT", ROLE, role)
     wait_for("written after all", told(nic, claim, "True"))
 
