@@ -13,7 +13,7 @@ from typing import Any
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine import audit, releases
+from sharing_affinity.engine import audit
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.cycle import SchedulingCycle
 from sharing_affinity.engine.drains import Drains, DrainSearch
@@ -26,6 +26,7 @@ from sharing_affinity.engine.preemption.admission import Admission
 from sharing_affinity.engine.preemption.outlook import describe
 from sharing_affinity.engine.preemption.supervisor import Supervisor
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.releases import Releases
 from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
@@ -88,6 +89,7 @@ class Engine:
         self._supervisor = Supervisor(self._state, self._admission)
         self._cycle = SchedulingCycle(self._state, self._placer, self._admission)
         self._node_planner = NodePlanner(self._state, self._placer, self._evaluations)
+        self._releases = Releases(self._state)
         self._note = self._state.note
 
     @property
@@ -313,7 +315,7 @@ class Engine:
 
     def releases(self, now: float) -> tuple[Release, ...]:
         """The next steps to free unused allocations. Call this after changes, and regularly."""
-        return releases.releases(self._state, now, lambda pod: self.decide(pod, now, lambda: ""))
+        return self._releases.due(now, lambda pod: self.decide(pod, now, lambda: ""))
 
     def follow_ups(self, now: float) -> tuple[FollowUp, ...]:
         """The steps that are due to bring placed pods to their nodes."""

@@ -28,11 +28,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from hashlib import blake2b
-from typing import Final
+from math import inf
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Allocation, Claim, Pod
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine import hints
+from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.state.what_if import WhatIf
@@ -52,13 +54,60 @@ def is_own(claim: Claim) -> bool:
     return allocation is not None and claim.record is not None and allocation.fits(claim.record)
 
 
-def releases(state: ClusterState, now: float, decide: Decide) -> tuple[Release, ...]:
-    """The steps that are due now, by namespace and name."""
+class Releases:
+    """Finds the steps. Most idle claims only wait for their bind, and are examined once."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._fine: dict[ClaimKey, _Fine] = {}
+
+    def due(self, now: float, decide: Decide) -> tuple[Release, ...]:
+        """The steps that are due now, by namespace and name."""
+        state = self._state
+        self._fine = {
+            key: fine
+            for key, fine in self._fine.items()
+            if key in state.idle and now < fine.until and fine.basis == _basis(state, state.claims[key])
+        }
+        examined = [key for key in state.idle if key not in self._fine]
+        found = _steps(state, examined, now, decide)
+        released = {(step.namespace, step.name) for step in found}
+        for claim in (state.claims[key] for key in examined if key not in released):
+            if now < (until := _fine_until(state, claim)):
+                self._fine[claim.key] = _Fine(until, _basis(state, claim))
+        return found
+
+
+class _Fine(NamedTuple):
+    """An allocation has no reason to be freed ``until`` this time, unless one of these objects changes."""
+
+    until: float
+    basis: list[object]
+
+
+def _fine_until(state: ClusterState, claim: Claim) -> float:
+    """The end of the grace time, if `_basis` has all that counts before it."""
+    pods = state.waiting_pods(claim)
+    if claim.allocation is None or not claim.reserved_for or any(p.group or p.claims[1:] for p in pods):
+        return -inf
+    since = parse_time(claim.allocation.timestamp)
+    return -inf if since is None else since + state.options.grace
+
+
+def _basis(state: ClusterState, claim: Claim) -> list[object]:
+    basis: list[object] = [claim, *map(state.pods.get, state.pods_of_claim.get(claim.key, ()))]
+    if (allocation := claim.allocation) is not None:
+        basis.append(state.nodes.get(allocation.node or ""))
+        basis += [state.pools.get((result.driver, result.pool)) for result in allocation.results]
+    return basis
+
+
+def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide) -> tuple[Release, ...]:
     found = []
     others = _Others(state, decide, now)
     # Claims without a reservation come first.
-    waiting = sorted(state.idle.items(), key=lambda item: (item[1], _lot(item[0], now)))
-    for claim, unreserved_since in [(state.claims[key], since) for key, since in waiting]:
+    keys = sorted(keys, key=lambda key: (state.idle[key], _lot(key, now)))
+    for claim, unreserved_since in [(state.claims[key], state.idle[key]) for key in keys]:
         if claim.allocation is None or not is_own(claim):
             continue
         pods = state.waiting_pods(claim)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest import mock
 
 import pytest
 from harness import objects as o
@@ -10,7 +11,7 @@ from harness.worlds import START, World, nics
 
 from sharing_affinity.api import Allocation, Claim
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine import Unplaced
+from sharing_affinity.engine import Unplaced, releases
 
 JSON = dict[str, Any]
 
@@ -22,6 +23,7 @@ def reasons(w: World) -> list[str]:
 def placed(**options: Any) -> World:
     w = nics(**options)
     w.place("pod", "A")
+    assert reasons(w) == []  # every test changes something after a first search
     return w
 
 
@@ -43,8 +45,13 @@ def tried(w: World, pod: str = "pod", message: str = "no node will do") -> None:
 WANTED = "its pod stayed unscheduled while another pod needs the device or the node"
 
 
-def test_allocation_of_a_waiting_pod_is_kept() -> None:
-    assert reasons(placed()) == []
+def test_allocation_of_a_waiting_pod_is_kept_and_examined_only_after_a_change() -> None:
+    w = placed()
+    with mock.patch.object(releases, "_reason", wraps=releases._reason) as examine:
+        w.place("second", "A")
+        for _ in range(3):
+            assert reasons(w) == []
+        assert [call.args[1].meta.name for call in examine.call_args_list] == ["second"]
 
 
 def test_allocation_of_a_deleted_pod_is_freed() -> None:
@@ -115,6 +122,7 @@ def test_a_shared_claim_is_kept_if_one_pod_tolerates_the_taint_of_the_node() -> 
     w.show(o.pod("brave", ["shared"], tolerations=[{"key": "maintenance", "operator": "Exists"}]))
     w.write(w.assume_for("brave"))
     w.show(o.pod("other", ["shared"]))
+    assert reasons(w) == []
     unreserve(w, "shared")
     w.now += 30.0
     assert reasons(w) == []
@@ -162,6 +170,7 @@ def one_device(**options: Any) -> World:
     w.place("pod", "A")
     w.show(o.claim("other", "B"), o.pod("other"))
     w.turns()
+    assert reasons(w) == []
     return w
 
 
