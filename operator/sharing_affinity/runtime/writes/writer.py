@@ -430,6 +430,8 @@ def missing_fields(sent: Any, stored: Any, path: str = "allocation") -> list[str
 
     A missing allocationTimestamp is accepted: then its feature gates are off, and no component uses it.
     """
+    if sent == stored:
+        return []
     if isinstance(sent, Mapping):
         if not isinstance(stored, Mapping):
             return [path] if sent else []
@@ -454,7 +456,7 @@ def missing_fields(sent: Any, stored: Any, path: str = "allocation") -> list[str
             for index, (one, other) in enumerate(zip(sent, stored, strict=True))
             for lost in missing_fields(one, other, f"{path}[{index}]")
         ]
-    if sent == stored or (sent in (None, "", False) and stored is None):
+    if sent in (None, "", False) and stored is None:
         return []
     if ".consumedCapacity." in path and isinstance(sent, str) and isinstance(stored, str):
         try:
