@@ -54,7 +54,7 @@ operator:
   # Merged into the container's securityContext, which has a read-only file system and no capabilities.
   securityContext: {}
 
-# Refuses invalid SharingAffinitySlices. Without it, their conditions show the same problems.
+# Refuses invalid SharingAffinitySlices and SharingAffinityDrivers. Without it, their conditions show the same problems.
 webhook:
   enabled: true
   replicas: 2

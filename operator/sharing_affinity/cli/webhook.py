@@ -16,8 +16,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser = subparsers.add_parser(
         "webhook",
         help="run the admission webhook",
-        description="Validate SharingAffinitySlices at admission, until SIGTERM or SIGINT. Durations are "
-        "written like 60s or 90d; a plain number is in seconds.",
+        description="Validate SharingAffinitySlices and SharingAffinityDrivers at admission, until SIGTERM "
+        "or SIGINT. Durations are written like 60s or 90d; a plain number is in seconds.",
     )
     add_process(parser, "Service and Secret")
     add = parser.add_argument
