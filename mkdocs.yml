@@ -29,12 +29,13 @@ markdown_extensions:
       permalink: true
   - pymdownx.highlight
   - pymdownx.superfences
+# Pages that only keep old links working.
+not_in_nav: /faq.md
 nav:
   - Start:
       - What and why: index.md
       - Quick start: quick-start.md
       - Concepts: concepts.md
-      - Questions: faq.md
   - Use:
       - Use shared devices: shared-devices.md
       - Where pods land: placement.md

@@ -5,7 +5,8 @@ A page says which parts it takes, with links that also work on GitHub:
     <!-- include -->
     See [Install](../README.md#install).
 
-On the site, each link of this paragraph is replaced by the section, or by the whole file.
+On the site, each link of this paragraph is replaced by the section, or by the whole file. Any other link to
+such a file leads to the page that includes it.
 """
 
 from __future__ import annotations
@@ -18,12 +19,16 @@ ROOT = Path(__file__).resolve().parent.parent
 INCLUDE = re.compile(r"^<!-- include -->\n(.+?)(?:\n\n|\Z)", re.MULTILINE | re.DOTALL)
 SOURCE = re.compile(r"\]\(\.\./([A-Z]+\.md)(?:#([\w-]+))?\)")
 
+#: The page that has the sections of each file.
+PAGES = {"README.md": "quick-start.md", "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
+
 
 def on_page_markdown(markdown: str, **_: Any) -> str:
     """Called by MkDocs for each page."""
-    return INCLUDE.sub(
+    markdown = INCLUDE.sub(
         lambda found: "\n\n".join(section(*link) for link in SOURCE.findall(found[1])) + "\n\n", markdown
     )
+    return SOURCE.sub(lambda link: f"]({PAGES[link[1]]}{f'#{link[2]}' if link[2] else ''})", markdown)
 
 
 def section(name: str, anchor: str = "") -> str:

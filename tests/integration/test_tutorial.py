@@ -20,15 +20,14 @@ import pytest
 import yaml
 from harness import operator
 from harness.kubelet import KubeletClient
-from harness.nic import allocate, complete
+from harness.nic import allocate, complete, pool_objects
+from harness.tutorial import FILES, TEXT, for_real_hardware
 
 from e2e.cluster import Cluster, wait_for
 from e2e.product import ROOT
 
 pytestmark = pytest.mark.integration
 DRIVER = "crypto.example.com"
-TEXT = (ROOT / "docs/python-driver.md").read_text()
-FILES = dict(re.findall(r"<!-- file: (\S+) -->\n```\w+\n(.*?)```", TEXT, re.DOTALL))
 COMMAND = re.search(r"^\$ affinity-driver (run .*)$", TEXT, re.MULTILINE)
 REFUSAL = [text.replace("\n", " ") for text in re.findall(r"```text\n(.*?)\n```", TEXT, re.DOTALL)]
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/{}/resourceclaims"
@@ -48,14 +47,18 @@ def node(control_plane: Cluster, namespace: str) -> Iterator[str]:
 
 
 @pytest.fixture
-def driver(control_plane: Cluster, node: str) -> Iterator[tuple[KubeletClient, Path]]:
+def source() -> str:
+    return FILES["crypto.py"]
+
+
+@pytest.fixture
+def driver(control_plane: Cluster, node: str, source: str) -> Iterator[tuple[KubeletClient, Path]]:
     """The command of the tutorial in a folder with the tutorial's files: the kubelet's client to it, its
     CDI files."""
     assert COMMAND is not None
     with tempfile.TemporaryDirectory(prefix="drv-", dir="/tmp") as folder:
         root = Path(folder)
-        for name, text in FILES.items():
-            (root / name).write_text(text)
+        (root / "crypto.py").write_text(source)
         flags = [f"--kubelet-root-dir={root}", f"--cdi-dir={root}/cdi"]
         flags += [f"--kubeconfig={control_plane.kubeconfig}", "--log-format=json"]
         environment = {**os.environ, "NODE_NAME": node, "PYTHONPATH": f"{ROOT}/operator:{ROOT}/driver"}
@@ -122,3 +125,20 @@ def test_the_tutorial_does_what_it_says(
     assert any(map(refused.error.endswith, texts)), refused.error
     assert all(error == "" for error in kubelet.unprepare(*claims.values(), intruder).values())
     cluster.request("DELETE", f"/apis/resource.k8s.io/v1/deviceclasses/{DRIVER}")
+
+
+class TestAfterTheLastStep:
+    @pytest.fixture
+    def source(self, tmp_path):
+        return for_real_hardware(tmp_path)
+
+    def test_a_broken_device_is_tainted(self, control_plane, node, driver, tmp_path):
+        def unhealthy():
+            slices, _ = pool_objects(control_plane, node, DRIVER)
+            devices = [device for one in slices for device in one["spec"]["devices"]]
+            return [d["name"] for d in devices if f"{DRIVER}/unhealthy" in (t["key"] for t in d["taints"])]
+
+        wait_for("a complete pool", complete(control_plane, node, DRIVER))
+        assert unhealthy() == []
+        (tmp_path / "crypto1/error").write_text("too hot")
+        assert wait_for("the taint", unhealthy) == ["crypto1"]

@@ -14,12 +14,15 @@ import pytest
 import yaml
 
 from affinity_driver.claims.status import REFUSALS
+from e2e.revisions import RELEASES
 from sharing_affinity.api.reasons import CONDITION_REASONS, EVENT_REASONS, PoolState
 from tools import reference
 
 ROOT = Path(__file__).parents[2]
 TROUBLESHOOTING = ROOT / "docs/troubleshooting.md"
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+ALL_PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "e2e/README.md", *PAGES[1:]]
+FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 DRIVER = "driver/affinity_driver"
 CAMEL = re.compile(r"(?:[A-Z][a-z]+)+")
 #: Calls whose literal CamelCase argument is the reason of an Event or of a report that becomes one.
@@ -83,13 +86,13 @@ def test_every_alert_has_an_entry() -> None:
 
 @pytest.mark.parametrize("page", PAGES[1:], ids=lambda path: path.name)
 def test_every_page_is_in_the_site(page: Path) -> None:
-    nav = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)["nav"]
-    assert str(page.relative_to(ROOT / "docs")) in str(nav)
+    site = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
+    assert str(page.relative_to(ROOT / "docs")) in str(site["nav"]) + site["not_in_nav"]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: path.name)
 def test_code_fits_the_page(page: Path) -> None:
-    blocks = re.findall(r"^ *```.*?^ *```", page.read_text(), re.MULTILINE | re.DOTALL)
+    blocks = FENCED.findall(page.read_text())
     assert [line for block in blocks for line in block.splitlines() if len(line) > 90] == []
 
 
@@ -107,12 +110,49 @@ def test_the_site_builds_without_warnings(tmp_path: Path) -> None:
     # Parts of README are pages of the site.
     assert 'id="use-it-if"' in home
     assert 'id="share-a-device"' in (tmp_path / "quick-start/index.html").read_text()
+    assert 'href="../security/#priorities"' in (tmp_path / "preemption/index.html").read_text()
 
 
-@pytest.mark.parametrize("page", ["README.md", "SECURITY.md", "CONTRIBUTING.md", "CHANGELOG.md"])
-def test_links_of_root_files_exist(page: str) -> None:
-    for target in re.findall(r"\]\((?!https?:|#)([^)#]+)", (ROOT / page).read_text()):
-        assert (ROOT / target).exists(), target
+def leads_somewhere(folder: Path, link: str) -> bool:
+    """Whether the file and the anchor exist in the repository, where no page includes another."""
+    name, _, anchor = link.partition("#")
+    if not (folder / name).exists():
+        return False
+    if not anchor:
+        return True
+    text = FENCED.sub("", (folder / name).read_text())
+    headings = re.findall(r"^#+ (.+)$", text, re.MULTILINE)
+    anchors = [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
+    return anchor in anchors + re.findall(r'<a id="([\w-]+)">', text)
+
+
+@pytest.mark.parametrize("page", ALL_PAGES, ids=lambda path: str(path.relative_to(ROOT)))
+def test_links_work_in_the_repository(page: Path) -> None:
+    prose = re.sub(r"`[^`\n]*`", "", FENCED.sub("", page.read_text()))
+    links = [
+        page.name + link if link.startswith("#") else link
+        for link in re.findall(r"\]\((?!https?:)([^)]+)\)", prose)
+    ]
+    assert [link for link in links if not leads_somewhere(page.parent, link)] == []
+
+
+def test_pages_that_code_and_alerts_name_exist() -> None:
+    search = ["git", "grep", "-ohIE", r"docs/[a-z/-]+\.md(#[a-z0-9-]+)?", "--", ":!*.md"]
+    links = set(subprocess.check_output(search, cwd=ROOT, text=True).split())
+    assert "docs/troubleshooting.md#sharingaffinitynoleader" in links
+    assert [link for link in links if not leads_somewhere(ROOT, link)] == []
+
+
+def test_only_the_table_of_releases_names_commits() -> None:
+    """Addresses may pin the source of another project."""
+    commit = re.compile(r"\b(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{7,40}\b")
+    found = {
+        str(page.relative_to(ROOT)): commit.findall(re.sub(r"https://\S+", "", page.read_text()))
+        for page in ALL_PAGES
+    }
+    assert {page: commits for page, commits in found.items() if commits} == {
+        "docs/compatibility.md": list(RELEASES)
+    }
 
 
 def test_rules_are_called_by_name() -> None:
