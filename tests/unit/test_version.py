@@ -25,6 +25,16 @@ def test_the_chart_has_the_version():
     assert (described["version"], described["appVersion"]) == (__version__, __version__)
 
 
+def test_the_manual_installs_the_version():
+    text = "".join(page.read_text() for page in (ROOT / "README.md", *ROOT.glob("docs/*.md")))
+    before = r"/operator:|/driver:|dist/release/sharing-affinity-|name: sharing-affinity\s+version: "
+    assert set(re.findall(rf"(?:{before})(\d+\.\d+\.\d+)", text)) == {__version__}
+
+
+def test_the_changelog_has_the_notes_of_the_release():
+    assert re.search(rf"^## {re.escape(__version__)}\b", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+
+
 @pytest.fixture
 def make_release(monkeypatch, tmp_path):
     """Run the recipe of `make release` up to the build, and return what it would write and push."""
