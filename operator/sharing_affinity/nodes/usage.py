@@ -97,7 +97,10 @@ class Usage:
         key = pod.key
         before = self._where.get(key, "")
         if before:
-            same = before == node and self._loads[before].pods[key].requests == pod.requests
+            counted = self._loads[before].pods[key]
+            if before == node and counted is pod:
+                return ""
+            same = before == node and counted.requests == pod.requests
             self._remove(key, before)
         else:
             same = True

@@ -29,6 +29,15 @@ class Assumption:
     doubtful: bool = False
     """Whether the write got no answer: the allocation may have been stored, and may still be."""
 
+    def is_stored_in(self, claim: Claim) -> bool:
+        """Whether the claim has this allocation with these keys."""
+        stored = claim.record
+        return stored is not None and (claim.allocation, stored.timestamp, stored.results) == (
+            self.allocation,
+            self.record.timestamp,
+            self.record.results,
+        )
+
 
 class Assumptions:
     """Says what a claim holds, or may still get. Only `ClaimTracker` changes it."""

@@ -69,7 +69,11 @@ class ClaimTracker:
                 self._notice_breach(claim, claim.allocation)
             ended = self._assumptions.assumed.pop(uid, None)
             self._pods.node_backoff.cleared.pop(uid, None)
-            touched = self._pools.touch(self._holders.hold(claim, claim.allocation, claim.record))
+            if ended is not None and ended.is_stored_in(claim):
+                self._holders.follow(claim)
+                touched: frozenset[DeviceId] = frozenset()
+            else:
+                touched = self._hold(claim)
             if ended is not None:
                 self._pods.pending.placed(ended.pod)
                 # Who holds what may be as it was, but nothing of it is assumed any more.

@@ -78,6 +78,10 @@ class Holders:
         self._holding[uid] = _Holding(claim, allocation, record)
         return self.derive(uid)
 
+    def follow(self, claim: Claim) -> None:
+        """The claim shows the allocation and the keys that it holds already."""
+        self._holding[claim.meta.uid] = _Holding(claim, claim.allocation, claim.record)
+
     def hold_recorded(self, claim: Claim, record: Record) -> frozenset[DeviceId]:
         """The claim may still get the devices of its record."""
         self._holding[claim.meta.uid] = _Holding(claim, None, record)
