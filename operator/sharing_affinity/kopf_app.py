@@ -23,6 +23,7 @@ from typing import Any, Final
 import aiohttp
 import kopf
 import structlog
+import uvloop
 
 from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.driver_handlers import make_registry as make_driver_registry
@@ -273,4 +274,4 @@ async def serve(settings: Settings, *, stop: asyncio.Event | None = None) -> Non
 def main(settings: Settings) -> None:
     """Run the operator until SIGTERM or SIGINT."""
     with contextlib.suppress(asyncio.CancelledError):
-        asyncio.run(serve(settings))
+        uvloop.run(serve(settings))
