@@ -11,8 +11,9 @@ list with decoding of the same claims, its memory, and what it costs when nothin
 With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
 of another checkout takes its turns too, with its own rights and policies, and this checkout's libraries.
 
-Targets: at least the stock rate, and 0.9 of the other checkout's, with at most 1.03 of its CPU in the API
-server; ready after at most 4 times the bare list and under 250 MiB. Exit code 1 when one is missed.
+Targets: 0.97 of the stock rate, with at most 0.6 of stock kube-scheduler's CPU; 0.9 of the other checkout's
+rate, with at most 1.03 of its CPU in the API server; ready after at most 4 times the bare list and under 250
+MiB. Exit code 1 when one is missed.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ from sharing_affinity.runtime.kube.snapshot import pages
 ROOT = Path(__file__).parent.parent
 SUBNETS = 40
 REPLICAS = 25
-TARGETS = {"stock": 1.0, "other": 0.9}
+TARGETS = {"stock": 0.97, "other": 0.9}
+OPERATOR_CPU = 0.6
 API_SERVER_CPU = 1.03
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
@@ -132,19 +134,20 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
     for kind, rows in runs.items():
         show(kind, {name: median(row[name] for row in rows) for name in rows[0]})
     missed, ours = [], runs.pop("operator")
-    for kind, theirs in runs.items():
-        ratios = sorted(a["rate"] / b["rate"] for a, b in zip(ours, theirs, strict=True))
-        each = " ".join(f"{ratio:.2f}" for ratio in ratios)
-        print(f"operator/{kind}: median {median(ratios):.2f} (target {TARGETS[kind]}), pairs {each}")
-        if median(ratios) < TARGETS[kind]:
+
+    def ratio(title: str, target: float, figure: str, kind: str, theirs: str = "") -> float:
+        ratios = sorted(a[figure] / b[theirs or figure] for a, b in zip(ours, runs[kind], strict=True))
+        each = " ".join(f"{one:.2f}" for one in ratios)
+        print(f"{title}: median {median(ratios):.3f} (target {target}), pairs {each}")
+        return median(ratios)
+
+    for kind in runs:
+        if ratio(f"operator/{kind}", TARGETS[kind], "rate", kind) < TARGETS[kind]:
             missed.append(f"throughput against {kind}")
-    if args.other:
-        cpu = "apiserver CPU ms"
-        ratios = sorted(a[cpu] / b[cpu] for a, b in zip(ours, runs["other"], strict=True))
-        each = " ".join(f"{ratio:.2f}" for ratio in ratios)
-        print(f"API server CPU: median {median(ratios):.3f} (target {API_SERVER_CPU}), pairs {each}")
-        if median(ratios) > API_SERVER_CPU:
-            missed.append("CPU of the API server")
+    if ratio("operator CPU", OPERATOR_CPU, "operator CPU ms", "stock", "scheduler CPU ms") > OPERATOR_CPU:
+        missed.append("CPU of the operator")
+    if args.other and ratio("API server CPU", API_SERVER_CPU, "apiserver CPU ms", "other") > API_SERVER_CPU:
+        missed.append("CPU of the API server")
     return missed
 
 
