@@ -7,6 +7,7 @@ would find and kill itself.
 """
 
 import contextlib
+import ctypes
 import os
 import select
 import signal
@@ -18,6 +19,8 @@ from pathlib import Path
 
 MARK = "DRA_E2E_CLUSTER_FOLDER"
 COMPONENT = "DRA_E2E_COMPONENT"
+_PIDFD_OPEN = 434
+"""The number of this system call on all architectures that Kubernetes supports."""
 SHIM = "containerd-shim-runc-v2"
 # SIGKILL for the processes of a pod, known by the host name in their environment; prints their pids.
 KILL_POD = """
@@ -124,15 +127,24 @@ def stop(folder: Path, match: Match, sig: int = signal.SIGTERM, patience: float 
         watched = []
         for process in alive:
             try:
-                watched.append(os.pidfd_open(process.pid))
+                watched.append(_pidfd(process.pid))
             except ProcessLookupError:
                 continue
             if signalled.get(process.pid) != now:
                 signalled[process.pid] = now
                 with contextlib.suppress(ProcessLookupError):
-                    signal.pidfd_send_signal(watched[-1], now)
+                    os.kill(process.pid, now)
         limit = end if now == signal.SIGKILL else deadline
         _wait_gone(watched, limit)
+
+
+def _pidfd(pid: int) -> int:
+    # A Python that was built for old systems, such as conda's, has no os.pidfd_open.
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(_PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+    return descriptor
 
 
 def _wait_gone(pidfds: list[int], deadline: float) -> None:

@@ -308,7 +308,7 @@ def _content(archive: tarfile.TarFile, name: str) -> bytes:
 # -- processes and locks --------------------------------------------------------------------------------
 
 
-def test_processes_are_found_by_mark_and_ended(tmp_path: Path) -> None:
+def test_processes_are_found_by_mark_and_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     log = tmp_path / "log" / "x.log"
     stubborn = "\n".join(
         [
@@ -322,6 +322,7 @@ def test_processes_are_found_by_mark_and_ended(tmp_path: Path) -> None:
         processes.spawn(["sleep", "60"], processes.environment(tmp_path, "one"), tmp_path / "one.log"),
         processes.spawn([sys.executable, "-c", stubborn], processes.environment(tmp_path, "two"), log),
     ]
+    monkeypatch.delattr(os, "pidfd_open", raising=False)  # as with the Python of conda
     while "on" not in log.read_text():
         time.sleep(0.01)
     assert {process.component for process in processes.find(tmp_path)} == {"one", "two"}
