@@ -21,7 +21,7 @@ from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.admission import Admission
 from sharing_affinity.engine.preemption.outlook import advice, outlook
-from sharing_affinity.engine.queue.pending_pods import Parking, Turn
+from sharing_affinity.engine.queue.pending_pods import FIRST_BACK_OFF, Parking, Turn
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.services import service_of
@@ -30,6 +30,8 @@ from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, Po
 Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
 _PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
 _ABOUT_DEVICES: Final = (Cause.NO_GROUP_DEVICE, Cause.WITHDRAWN)
+_BIND_BACK_OFF: Final = 0.002
+"""Replicas that spread wait for the binds of each round, and each bind but the last wakes them in vain."""
 
 
 class _Kin(NamedTuple):
@@ -105,8 +107,9 @@ class SchedulingCycle:
             # A finding about one pod or its claims does not apply to equal pods.
             shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
             shared |= decision.finding is not None and decision.finding.cause in _ABOUT_DEVICES
+            back_off = FIRST_BACK_OFF
             if decision.finding == Cause.EARLIER_BINDS():
-                passing, shared = False, True
+                passing, shared, back_off = False, True, _BIND_BACK_OFF
             hints, retry_at = decision.hints | lasting, decision.retry_at
             common = decision
             if isinstance(like, _Kin) and _found_no_node(decision):
@@ -114,7 +117,7 @@ class SchedulingCycle:
                 chance = self._admission.next_chance(self._state.pods[pod], now)
                 retry_at = min(filter(None, (retry_at, chance)), default=None)
                 hints, common = hints | {plan_ended(like.likeness)}, replace(decision, outlook=None)
-            parking = Parking(like if shared else pod, hints, common, retry_at, patient=not passing)
+            parking = Parking(like if shared else pod, hints, common, retry_at, not passing, back_off)
         told, planned = pending.park(pod, parking, now), self._state.plans.by_pod
         # The waiter of a plan is parked with its equals, but only its own turns tell it about the plan.
         others = [key for key in told if key not in planned]

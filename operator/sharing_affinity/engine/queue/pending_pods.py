@@ -73,6 +73,7 @@ class Parking(NamedTuple):
     answer: Unplaced | NotServed | None = None
     retry_at: float | None = None
     patient: bool = True
+    first_back_off: float = FIRST_BACK_OFF
 
 
 class _Stage(Enum):
@@ -335,7 +336,7 @@ class PendingPods:
         self.revision += lacked_node != group.lacks_node
         group.attempts = group.attempts + 1 if now - group.refused_at < CALM else 1
         group.refused_at = now
-        pause = min(LONGEST_BACK_OFF, FIRST_BACK_OFF * 2 ** min(group.attempts - 1, 10))
+        pause = min(LONGEST_BACK_OFF, parking.first_back_off * 2 ** min(group.attempts - 1, 10))
         group.not_before = now + pause if parking.patient else now
         for hint in parking.hints:
             self._by_hint.setdefault(hint, {})[group] = None

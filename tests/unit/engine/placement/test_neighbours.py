@@ -49,6 +49,18 @@ def test_the_second_pod_of_a_zone_waits_for_the_first_of_the_others():
     assert w.engine.pinned_node(("default", name)) == "n000"
 
 
+def test_binds_that_come_one_by_one_leave_no_pause_behind():
+    w = Zones(3, bind_wait=100.0)
+    first = [w.allocate("web", **spreads("web")) for _ in range(3)]
+    name = w.pod("web", **spreads("web"))
+    w.turns()
+    for placed in first:
+        w.bind(placed)
+        w.now += 0.02
+        assert name in [decided.pod[1] for decided in w.engine.work(w.now, w.new_uuid)]
+    assert w.engine.pinned_node(("default", name)) == "n000"
+
+
 def test_a_pod_waits_only_a_while_for_the_pod_that_it_needs():
     w = Zones(3, bind_wait=10.0)
     cache = w.allocate("cache")
