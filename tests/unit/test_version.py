@@ -43,7 +43,7 @@ def make_release(monkeypatch, tmp_path):
     monkeypatch.setattr(release, "push", lambda *arguments: calls.append(("push", *arguments)))
     monkeypatch.setattr(release, "TARGET", tmp_path)
     (tmp_path / "SHA256SUMS").touch()
-    for name in ("VERSION", "REGISTRY", "PUSH", "MAKEFLAGS"):
+    for name in ("VERSION", "REGISTRY", "PUSH", "MAKEFLAGS", "MAKELEVEL"):
         monkeypatch.delenv(name, raising=False)
 
     def run(*variables):
