@@ -1,9 +1,9 @@
 """CEL: five extractors, evaluated with cost tracking, beside cel-go and cel-python in the same run.
 
 Targets: at most 3 times cel-go for an evaluation, at least 50 times faster than cel-python's interpreter, and
-compiling at most 3 times what cel-python's parser takes for the same text. Each number is the best of several
-rounds, and the three engines take turns, so that a busy machine slows all of them. Exit code 1 when a target
-is missed.
+compiling at most 3 times what cel-python's parser takes for the same text. No hostile call of a library takes
+more than 10 times as long as a loop that the cost limit ends. Each number is the best of several rounds, and
+the three engines take turns, so that a busy machine slows all of them. Exit code 1 when a target is missed.
 """
 
 from __future__ import annotations
@@ -13,9 +13,11 @@ import json
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+from harness import hostile_cel
 from harness.oracle import Oracle
 
 from kubernetes_cel import Environment, from_json
@@ -39,6 +41,7 @@ EXTRACTORS = {
 }
 #: What cel-python can take of the object: no integers beyond int64.
 _PLAIN = ("apiVersion", "kind", "subnetID", "ibPKey", "network")
+_ENDLESS = "object.list.all(a, object.list.all(b, a + b >= 0))"
 _COLUMNS = ("ours", "cel-go", "ratio", "cel-python", "faster", "compile", "its parse", "ratio")
 
 
@@ -64,6 +67,18 @@ def interpreted(expression: str, value: Any) -> Callable[[], Any] | None:
     except Exception:
         return None
     return lambda: program.evaluate(variables)
+
+
+def slowest_hostile(rounds: int) -> tuple[float, str]:
+    """The slowest hostile expression, with its time in units of a loop that the cost limit ends."""
+    variables = {"object": hostile_cel.large_object()}
+
+    def seconds(expression: str) -> float:
+        program = Environment.admission().compile(expression)
+        return min(per_call(partial(program.run, variables), 1) for _ in range(rounds))
+
+    unit = seconds(_ENDLESS)
+    return max((seconds(expression) / unit, expression) for expression in hostile_cel.ENDS)
 
 
 def main(argv: list[str]) -> int:
@@ -113,6 +128,10 @@ def main(argv: list[str]) -> int:
                 missed.append(f"{name}: only {row[1]:.0f} times faster than cel-python")
             if row[2] > 3:
                 missed.append(f"{name}: compiling takes {row[2]:.1f} times cel-python's parse")
+    ratio, expression = slowest_hostile(args.rounds)
+    print(f"slowest hostile expression: {ratio:.1f} times a loop to the cost limit: {expression}")
+    if ratio > 10:
+        missed.append(f"{expression}: {ratio:.1f} times a loop to the cost limit")
     for line in missed:
         print(f"target missed: {line}")
     return 1 if missed else 0

@@ -5,8 +5,6 @@ Only what cel-go comes back from; tests/unit/cel/test_cel_bounds.py has the rest
 
 from __future__ import annotations
 
-import time
-
 import pytest
 from differential.cel_releases import Releases
 
@@ -20,8 +18,6 @@ OBJECT = {
     "m": {str(i): i for i in range(500)},
     "kind": "x",
 }
-#: CPU time of an expression that got past its bounds. The others take less than a second.
-ENDLESS_S = 30
 
 
 def _nested(head: str, inner: str, tail: str, depths: tuple[int, ...]) -> list[str]:
@@ -87,7 +83,5 @@ CASES = [
 @pytest.mark.parametrize("expression", CASES, ids=lambda text: text[:50])
 def test_hostile_expressions_end_as_in_cel_go(releases: Releases, expression: str) -> None:
     request = {"expression": expression, "env": "admission", "object": OBJECT}
-    started = time.process_time()
     ((_, problem),) = releases.compare([request])
-    assert time.process_time() - started < ENDLESS_S
     assert problem is None
