@@ -52,7 +52,7 @@ def test_a_restart_has_the_same_locks_before_its_first_decision(kubeconfig: Path
         site.publish(node)
         for name, subnet in (("a1", "a"), ("a2", "a"), ("b1", "b")):
             site.run(name, subnet)
-        site.until_bound("a1", "a2", "b1")
+            site.until_bound(name)
         before = eventually(
             "the view", lambda: (s := site.shown_locks()) and sum(len(x[2]) for x in s.values()) == 3 and s
         )
