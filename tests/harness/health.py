@@ -7,7 +7,7 @@ import json
 import jsonschema
 from compatibility import schemas
 
-from harness.operator import command
+from harness.operator import command, eventually
 
 
 def doctor(kubeconfig, *flags):
@@ -20,6 +20,11 @@ def doctor(kubeconfig, *flags):
         texts[finding["check"]] = f"{texts.get(finding['check'], '')}{finding['found']}\n"
     assert run.returncode == bool(found["wrong"])
     return found
+
+
+def doctor_once_fenced(kubeconfig):
+    """The findings once the policies know the fenced classes, which may be after the first pod is bound."""
+    return eventually("the policies", lambda: "policies" not in (now := doctor(kubeconfig))["wrong"] and now)
 
 
 def explain(kubeconfig, namespace, pod, *flags):

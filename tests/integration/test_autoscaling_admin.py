@@ -6,7 +6,7 @@ import json
 
 import pytest
 from harness import objects as o
-from harness.health import doctor
+from harness.health import doctor, doctor_once_fenced
 from harness.operator import ACCOUNT, MERGE, QUICK_RETRY, RBAC, Site, command, eventually, install, running
 from harness.placeholders import COMPONENT, GROUPS, PODS, allow, deployment, node_group, pods_of
 
@@ -112,7 +112,7 @@ def test_definition_and_rights_can_come_after_the_upgrade(own_control_plane, orp
     with running(kubeconfig, "--fence-settle=0.2", *QUICK_RETRY) as operator:
         site.run("holder")
         site.until_bound("holder")
-        assert doctor(cluster.kubeconfig)["wrong"] == {}
+        assert doctor_once_fenced(cluster.kubeconfig)["wrong"] == {}
 
         install(cluster)
         allow(cluster)

@@ -8,7 +8,7 @@ import re
 import pytest
 from harness import webhook
 from harness.adopted import DRIVERS, conditions, contend
-from harness.health import doctor, explain
+from harness.health import doctor, doctor_once_fenced, explain
 from harness.operator import MERGE, QUICK_LEASE, RBAC, SYSTEM, Site, command, eventually, install, running
 from harness.shell import shell
 
@@ -28,7 +28,7 @@ def test_doctor_follows_the_installation(own_control_plane):
     with running(install(cluster), *FLAGS, *QUICK_LEASE) as operator:
         contend(site)
         with webhook.serving(cluster, webhook.install(cluster)):
-            found = doctor(site.caller("admin", role="sharing-affinity-admin"))
+            found = doctor_once_fenced(site.caller("admin", role="sharing-affinity-admin"))
         assert found["wrong"] == {}, "a shortage is no fault"
         assert set(found["ok"]) >= {"leader", "version", "policies", "webhook", "object", "slices"}
         assert operator.identity in found["ok"]["leader"]
