@@ -9,7 +9,7 @@ from compatibility import manual
 from harness.admission import may_allocate, may_tolerate
 from harness.adopted import contend
 from harness.background import Background
-from harness.health import doctor
+from harness.health import doctor, doctor_once_fenced
 from harness.operator import ACCOUNT, SYSTEM, Site, eventually, running
 
 from e2e import helm, local, revisions
@@ -69,7 +69,7 @@ def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, 
             adopt("rolled-back")
 
             change_to(ROOT, install)
-            eventually("the new parameter", lambda: not doctor(cluster.kubeconfig)["wrong"].get("policies"))
+            doctor_once_fenced(cluster.kubeconfig)
             run(*manual.steps("Finish the upgrade"))
             run(install)
             assert "ConfigMap" not in cluster.kubectl("get", "validatingadmissionpolicies")
