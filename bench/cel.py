@@ -1,9 +1,11 @@
 """CEL: five extractors, evaluated with cost tracking, beside cel-go and cel-python in the same run.
 
 Targets: at most 3 times cel-go for an evaluation, at least 50 times faster than cel-python's interpreter, and
-compiling at most 3 times what cel-python's parser takes for the same text. No hostile call of a library takes
-more than 10 times as long as a loop that the cost limit ends. Each number is the best of several rounds, and
-the three engines take turns, so that a busy machine slows all of them. Exit code 1 when a target is missed.
+compiling at most 3 times what cel-python's parser takes for the same text. No expression of
+tests/harness/hostile_cel.py may take more than 10 times as long as a plain loop that reaches the cost limit.
+
+Each number is the best of several rounds, and the three engines take turns, so that a busy machine slows all
+of them. Exit code 1 when a target is missed.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ EXTRACTORS = {
 }
 #: What cel-python can take of the object: no integers beyond int64.
 _PLAIN = ("apiVersion", "kind", "subnetID", "ibPKey", "network")
-_ENDLESS = "object.list.all(a, object.list.all(b, a + b >= 0))"
+_LOOP_TO_COST_LIMIT = "object.list.all(a, object.list.all(b, a + b >= 0))"
 _COLUMNS = ("ours", "cel-go", "ratio", "cel-python", "faster", "compile", "its parse", "ratio")
 
 
@@ -70,14 +72,14 @@ def interpreted(expression: str, value: Any) -> Callable[[], Any] | None:
 
 
 def slowest_hostile(rounds: int) -> tuple[float, str]:
-    """The slowest hostile expression, with its time in units of a loop that the cost limit ends."""
+    """The slowest hostile expression, with its time divided by that of a loop to the cost limit."""
     variables = {"object": hostile_cel.large_object()}
 
     def seconds(expression: str) -> float:
         program = Environment.admission().compile(expression)
         return min(per_call(partial(program.run, variables), 1) for _ in range(rounds))
 
-    unit = seconds(_ENDLESS)
+    unit = seconds(_LOOP_TO_COST_LIMIT)
     return max((seconds(expression) / unit, expression) for expression in hostile_cel.ENDS)
 
 

@@ -34,8 +34,9 @@ from sharing_affinity.runtime.reporting.views import Views
 pytestmark = pytest.mark.real_time
 
 NODES = 50
-#: A page of 500 claims takes 10,000 calls.
+#: Function calls in one turn of the event loop. A page of 500 claims takes 10,000.
 BOUND = 30_000
+#: asyncio calls this function once for each turn.
 TURN = asyncio.BaseEventLoop._run_once.__code__
 
 Json = dict[str, Any]
@@ -174,7 +175,7 @@ async def test_a_relist_and_an_audit_of_many_claims(controller: Controller, coun
     assert sum(len(d.holders) for locks in table for d in locks.devices) == count / 2
     for holds in (first, again, audited, rebuilt):
         assert holds.longest < BOUND
-    # The end of a list names all that are gone at once.
+    # The end of a list reports all deleted claims in one turn, with about 20 calls for each.
     assert gone.longest < BOUND + 25 * count / 2
 
 
