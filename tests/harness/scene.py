@@ -73,9 +73,14 @@ class Scene:
 
     def locks(self) -> dict[str, tuple[str, dict[str, str] | None, int]]:
         """State, lock and number of holders of each device, as `sharing-affinity locks` tells them."""
+        pool = wait_for("the pool is complete", self._complete_pool)
+        return {d["device"]: (d["state"], d["lock"], len(d["holders"])) for d in pool["devices"]}
+
+    def _complete_pool(self) -> dict[str, Any] | None:
+        """None while the driver publishes a change: devices in use are Unknown for that moment."""
         pools = answer(self.cluster, "locks")["pools"]
         (pool,) = (p for p in pools if p["driver"] == product.NIC_DRIVER and p["pool"] == self.node.name)
-        return {d["device"]: (d["state"], d["lock"], len(d["holders"])) for d in pool["devices"]}
+        return None if pool["reason"] == "Incomplete" else pool
 
     def get(self, path: str) -> Any:
         return self.cluster.request("GET", path)
