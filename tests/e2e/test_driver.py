@@ -13,7 +13,16 @@ from typing import Any
 
 import pytest
 from harness.background import Background
-from harness.nic import DRIVER, allocate, complete, create_claim, nic_claim, nic_config, pool_objects
+from harness.nic import (
+    DRIVER,
+    allocate,
+    complete,
+    create_claim,
+    nic_claim,
+    nic_config,
+    pool_objects,
+    unhealthy,
+)
 
 from e2e import images, revisions
 from e2e.cluster import PATIENCE, Cluster, NodePaths, wait_for
@@ -279,20 +288,15 @@ def test_health_of_a_device_reaches_its_pods_and_its_slice(stage: Stage) -> None
         statuses = container.get("allocatedResourcesStatus") or [{"resources": []}]
         return ",".join(resource["health"] for status in statuses for resource in status["resources"])
 
-    def tainted() -> bool:
-        (devices,), _ = pool_objects(stage.cluster, NODE)
-        taints = {device["name"]: device["taints"] for device in devices["spec"]["devices"]}
-        return any(taint["key"] == f"{DRIVER}/unhealthy" for taint in taints["eth1"])
-
     fault = stage.plugin() / "hardware" / "eth1.fault"
     wait_for("healthy", lambda: health() == "Healthy")
     fault.write_text("no link")
     try:
         wait_for("unhealthy", lambda: health() == "Unhealthy")
-        wait_for("tainted", tainted)
+        wait_for("tainted", lambda: unhealthy(stage.cluster, NODE, "eth1"))
     finally:
         fault.unlink()
-    wait_for("healthy again", lambda: health() == "Healthy" and not tainted())
+    wait_for("healthy again", lambda: health() == "Healthy" and not unhealthy(stage.cluster, NODE, "eth1"))
     assert stage.phase("one") == "Running"
 
 

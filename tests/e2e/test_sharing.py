@@ -7,6 +7,7 @@ test leaves the node without pods and claims.
 from collections.abc import Iterator
 
 import pytest
+from harness.nic import published_taints, unhealthy
 from harness.operator import STEADY_LEASE
 from harness.scene import SETTLE, Scene, start_driver
 from harness.webhook import slice_of
@@ -152,13 +153,9 @@ def test_a_failed_prepare_does_not_clear_the_lock(scene: Scene) -> None:
         body["metadata"]["namespace"] = scene.namespace
     query = "involvedObject.name=brave,reason=FailedPrepareDynamicResources"
     events = f"/api/v1/namespaces/{scene.namespace}/events?fieldSelector={query}"
-
-    def tainted() -> bool:
-        return any(taint["key"] == toleration["key"] for nic in nics(scene) for taint in nic["taints"])
-
     fault.write_text("no link")
     try:
-        wait_for("the fault is published", tainted)
+        wait_for("the fault is published", lambda: unhealthy(scene.cluster, scene.node.name, "eth1"))
         scene.cluster.apply(template, pod)
         (event, *_) = wait_for("the failed prepare", lambda: scene.get(events)["items"])
         assert "device eth1 cannot be programmed: no link" in event["message"]
@@ -170,7 +167,7 @@ def test_a_failed_prepare_does_not_clear_the_lock(scene: Scene) -> None:
         assert scene.locks()["eth1"] == ("Locked", {"subnet": "a"}, 1)
     finally:
         fault.unlink()
-    wait_for("the repair is published", lambda: not tainted())
+    wait_for("the repair is published", lambda: not unhealthy(scene.cluster, scene.node.name, "eth1"))
     assert scene.place("brave") == ("eth1", "a")
 
 
@@ -197,20 +194,7 @@ def test_rollout_on_a_pool_in_use(open_scene: Scene) -> None:
 
 def fences(scene: Scene) -> set[bool]:
     """Whether the node's NICs are fenced; both while some are and some are not."""
-    return {bool(nic.get("taints")) for nic in nics(scene)}
-
-
-def nics(scene: Scene) -> list[dict]:
-    try:
-        slices = scene.get("/apis/resource.k8s.io/v1/resourceslices")["items"]
-    except ApiError:
-        return []
-    return [
-        device
-        for s in slices
-        if s["spec"]["driver"] == product.NIC_DRIVER and s["spec"].get("nodeName") == scene.node.name
-        for device in s["spec"].get("devices") or []
-    ]
+    return {bool(keys) for keys in published_taints(scene.cluster, scene.node.name).values()}
 
 
 # -- what is installed -------------------------------------------------------------------------------------

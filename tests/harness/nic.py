@@ -231,6 +231,18 @@ def pool_objects(
     return found[0], found[1]
 
 
+def published_taints(cluster: Cluster, node: str) -> dict[str, list[str]]:
+    """The keys of the taints of each NIC that a node publishes."""
+    slices, _ = pool_objects(cluster, node)
+    devices = [device for item in slices for device in item["spec"].get("devices") or []]
+    return {device["name"]: [taint["key"] for taint in device.get("taints", ())] for device in devices}
+
+
+def unhealthy(cluster: Cluster, node: str, device: str) -> bool:
+    """Whether a NIC's fault is published. KeyError, "not yet" to ``wait_for``, while the NIC is not."""
+    return f"{DRIVER}/unhealthy" in published_taints(cluster, node)[device]
+
+
 def complete(cluster: Cluster, node: str, driver: str = DRIVER) -> Callable[[], int | None]:
     """A probe for ``wait_for``: the pool's generation, once it is complete."""
 
