@@ -169,8 +169,7 @@ def namespace(request: pytest.FixtureRequest) -> Iterator[str]:
     others = ("two_nodes", "two_nodes_with_groups", "control_plane_1_36", "control_plane_1_38")
     chosen = next((name for name in others if name in request.fixturenames), "control_plane")
     cluster: Cluster = request.getfixturevalue(chosen)
-    # Tests use the last part as a name. PyYAML would not quote 12e34567, which kubectl reads as a number.
-    name = names.fresh("t-x", 7)
+    name = names.fresh_namespace()
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
     try:
         local.wait_usable(cluster, name)

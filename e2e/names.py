@@ -18,3 +18,11 @@ def fresh(prefix: str, digits: int = 8) -> str:
     test = os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0].partition("@")[0]
     number = next(_numbers[test, prefix])
     return prefix + hashlib.sha256(f"{SEED} {test} {prefix} {number}".encode()).hexdigest()[:digits]
+
+
+def fresh_namespace(prefix: str = "t") -> str:
+    """Return a namespace's name whose last part, which tests use as a name and a label, starts with a letter.
+
+    PyYAML would not quote 095562 or 12e345, which kubectl reads as numbers.
+    """
+    return fresh(f"{prefix}-x", 7)

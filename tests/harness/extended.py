@@ -6,7 +6,6 @@ import json
 import random
 import ssl
 import threading
-import uuid
 from base64 import b64encode
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -14,6 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from e2e import local
 from e2e.cluster import wait_for
 from e2e.errors import ApiError
+from e2e.names import fresh_namespace
 from e2e.product import MANIFESTS
 from harness.login import certificates
 from harness.operator import MERGE, Site, eventually
@@ -97,7 +97,7 @@ def templates_of(stored_pod):
 @contextmanager
 def site_of(cluster):
     """A site with a namespace of its own, where the fixtures do not reach."""
-    name = f"t-x{uuid.uuid4().hex[:7]}"
+    name = fresh_namespace()
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
     local.wait_usable(cluster, name)
     site = Site(cluster, name)

@@ -18,6 +18,7 @@ from e2e import local
 from e2e.api import STRATEGIC_PATCH
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import ApiError
+from e2e.names import fresh_namespace
 from sharing_affinity.api import parse_pod
 from sharing_affinity.engine import Options
 from sharing_affinity.inspection import offline
@@ -122,7 +123,7 @@ class Stage(Site):
 
 @pytest.fixture
 def stage(cluster, tmp_path):
-    made = Stage(cluster, f"what-{os.urandom(3).hex()}", tmp_path)
+    made = Stage(cluster, fresh_namespace("what"), tmp_path)
     yield made
     cluster.kubectl("delete", "-n", made.namespace, "hpa,deploy,rs,sts,ds,job", "--all", "--wait=false")
     made.close()

@@ -10,7 +10,7 @@ from typing import Any
 
 from e2e import local
 from e2e.cluster import PATIENCE, Cluster, wait_for
-from e2e.names import fresh
+from e2e.names import fresh, fresh_namespace
 from harness.adopted import rule
 from harness.operator import MERGE, ROOT, SUBNET, Site, command, eventually
 from harness.placeholders import PODS, node_group, pods_of
@@ -54,7 +54,7 @@ class Fleet:
     patience = PATIENCE
 
     def __init__(self, machines: Machines, machine: Machine) -> None:
-        self.name, self.cluster, self._machines = fresh("t-"), machines.cluster, machines
+        self.name, self.cluster, self._machines = fresh_namespace(), machines.cluster, machines
         self.cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": self.name}})
         local.wait_usable(self.cluster, self.name)
         self.site = Site(self.cluster, self.name)

@@ -32,7 +32,7 @@ from harness.scheduler import BLIND, UNLISTED, blind_scheduler
 from e2e import local
 from e2e.cluster import wait_for
 from e2e.errors import ApiError, ClusterError
-from e2e.names import fresh
+from e2e.names import fresh_namespace
 from e2e.product import MANIFESTS, ROOT
 
 FLAGS = ("--fence-settle=1", "--cool-down=1", "--rule-fences", f"--scheduler-names=default-scheduler,{BLIND}")
@@ -45,7 +45,7 @@ def cluster(request):
 
 
 def site_in(cluster, prefix="t", labels=None):
-    name = fresh(f"{prefix}-x", 7)
+    name = fresh_namespace(prefix)
     cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name, "labels": labels}})
     local.wait_usable(cluster, name)
     return Site(cluster, name)
