@@ -7,6 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from e2e import local, versions
+from e2e.cluster import wait_for
 from e2e.errors import ApiError
 from e2e.fixtures import DEFINITIONS
 from harness.operator import ACCOUNT, SYSTEM
@@ -14,6 +15,7 @@ from harness.operator import ACCOUNT, SYSTEM
 PARAMETER = "/apis/resource.k8s.io/v1/deviceclasses/sharing-affinity-fence"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 REFUSAL = "only the sharing-affinity operator allocates"
+PLAIN_POD = {"metadata": {"name": "probe"}, "spec": {"containers": [{"name": "c", "image": "none"}]}}
 #: The stage 1.38 changes the default.
 VERSIONS = [pytest.param(versions.DEFAULT_MINOR, id="default"), pytest.param("1.36", marks=pytest.mark.long)]
 
@@ -71,8 +73,9 @@ def may_allocate(site, *results, claim="probe", query=""):
 
 
 @contextmanager
-def changing_pods(cluster, namespace, field, value):
-    """Admission sets a field of new pods in a namespace, as a webhook of GKE or Kueue does."""
+def changing_pods(cluster, namespace, field, value, probe=PLAIN_POD):
+    """Admission sets a field of new pods in a namespace, as a webhook of GKE or Kueue does. The API server
+    loads a policy a moment after it is stored, so the block waits until it changes `probe`."""
     kind = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": f"change-{namespace}"}}
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
     patch = f"[JSONPatch{{op: 'add', path: '/spec/{field}', value: {json.dumps(value)}}}]"
@@ -90,6 +93,8 @@ def changing_pods(cluster, namespace, field, value):
     ]
     cluster.apply(*objects)
     try:
+        path = f"/api/v1/namespaces/{namespace}/pods?dryRun=All"
+        wait_for(f"the changed {field}", lambda: cluster.request("POST", path, probe)["spec"][field] == value)
         yield
     finally:
         for one in objects:

@@ -16,7 +16,6 @@ from harness.placeholders import GROUPS, node_group, pods_of
 from harness.scaling.fleet import Fleet, allow_placeholders, limit_range
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, ZONE, Machine, Machines
 
-from e2e.cluster import wait_for
 from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
 
 QUICK = Machine(boot=0.2, driver=0.3)
@@ -207,10 +206,8 @@ def test_a_deleted_group_leaves_no_placeholder(fleet):
 
 def test_a_scheduling_gate_on_pause_pods_is_reported_before_the_first_node(fleet):
     gates = [{"name": "kueue.x-k8s.io/admission"}]
-    with changing_pods(fleet.cluster, NAMESPACE, "schedulingGates", gates):
-        _, ask = pods_of(fleet.cluster.request("POST", f"{GROUPS}?dryRun=All", node_group()))
-        probe = f"{PLACEHOLDERS}?dryRun=All"
-        wait_for("the gate", lambda: fleet.cluster.request("POST", probe, ask)["spec"]["schedulingGates"])
+    _, ask = pods_of(fleet.cluster.request("POST", f"{GROUPS}?dryRun=All", node_group()))
+    with changing_pods(fleet.cluster, NAMESPACE, "schedulingGates", gates, probe=ask):
         fleet.declare()
         fleet.run("a")
         fleet.until("the refusal", lambda: fleet.condition("Ready") == ("False", "PlaceholderRefused"))

@@ -112,7 +112,7 @@ def test_admission_that_changes_the_scheduler(control_plane: Cluster, namespace:
             rendered.replace("- run\n", f"- run\n        - --scheduler-names=a,{served}\n")
         )
     with changing_pods(control_plane, namespace, "schedulerName", GKE):
-        operator, _ = wait_for("the change", lambda: found("--scheduler-names=default-scheduler"))
+        operator, _ = found("--scheduler-names=default-scheduler")
         assert f"changes their scheduler to {GKE}" in operator
         assert "--scheduler-names" not in operator
         assert len(found(f"--manifests={files['other']}")) == 2
@@ -121,7 +121,7 @@ def test_admission_that_changes_the_scheduler(control_plane: Cluster, namespace:
 
 def test_admission_that_adds_a_scheduling_gate(control_plane: Cluster, namespace: str) -> None:
     with changing_pods(control_plane, namespace, "schedulingGates", [{"name": "kueue.x-k8s.io/admission"}]):
-        operator, _ = wait_for("the gate", lambda: wrong(control_plane, "pods", "-n", namespace))
+        operator, _ = wrong(control_plane, "pods", "-n", namespace)
     assert "adds the scheduling gate kueue.x-k8s.io/admission" in operator
     assert "managedJobsNamespaceSelector" in operator
 

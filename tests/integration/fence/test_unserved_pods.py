@@ -3,8 +3,6 @@
 from harness.admission import changing_pods
 from harness.operator import eventually
 
-from e2e.cluster import wait_for
-
 FLAGS = ("--fence-settle=0",)
 GKE = "gke.io/optimize-utilization-scheduler"
 
@@ -22,12 +20,7 @@ def test_pods_that_the_operator_does_not_serve_get_an_event(operator, site):
 
 def test_pods_that_gke_gives_to_its_other_profile_get_devices(operator, site):
     site.publish(site.node("n1"))
-    probe = {"metadata": {"name": "probe"}, "spec": {"containers": [{"name": "c", "image": "none"}]}}
     with changing_pods(site.cluster, site.namespace, "schedulerName", GKE):
-        path = f"{site.path('pod')}?dryRun=All"
-        wait_for(
-            "the change", lambda: site.cluster.request("POST", path, probe)["spec"]["schedulerName"] == GKE
-        )
         site.run("pod")
     eventually("the allocation", lambda: site.allocation("pod"), process=operator)
     assert site.get_pod("pod")["spec"]["schedulerName"] == GKE
