@@ -133,25 +133,28 @@ def test_a_container_that_a_webhook_adds_is_converted_too(nic, site, tmp_path):
             spec = dry_run(site.cluster, site.namespace, nic.pod("p"))["spec"]
             return "initContainers" in spec and spec
 
-        spec = eventually("the sidecar", admitted)
+        # A webhook that comes into force during a request may see only its second round of admission.
+        eventually("the sidecar", admitted)
+        spec = admitted()
     assert [list(one["resources"]) for one in containers(spec)] == [["claims"], ["claims"]]
     assert templates_of({"spec": spec}) == [nic.template_name(1), nic.template_name(2)]
 
 
 def limit_range(site, **limit):
+    """Create a LimitRange, and wait until it gives defaults. A maximum is a default too."""
     body = {"metadata": {"name": "limits"}, "spec": {"limits": [{"type": "Container", **limit}]}}
     site.cluster.request("POST", f"/api/v1/namespaces/{site.namespace}/limitranges", body)
+    probe = pod("probe", container({}), labels=x.KEEP)
+    eventually(
+        "the default",
+        lambda: dry_run(site.cluster, site.namespace, probe)["spec"]["containers"][0]["resources"],
+    )
 
 
 def test_the_default_of_a_limit_range_is_converted_once(nic, site):
     limit_range(site, default={nic.name: "2"})
     body = pod("p", container({}), container({nic.name: 1}, "second"))
-
-    def defaulted():
-        stored = dry_run(site.cluster, site.namespace, body)
-        return "claims" in stored["spec"]["containers"][0]["resources"] and stored
-
-    stored = eventually("the default", defaulted)
+    stored = dry_run(site.cluster, site.namespace, body)
     assert templates_of(stored) == [f"extended-2-1.{nic.device_class}"]
     assert all(list(one["resources"]) == ["claims"] for one in containers(stored["spec"]))
 
@@ -165,5 +168,5 @@ def test_the_maximum_of_a_limit_range_refuses_converted_pods(nic, site):
         except ApiError as error:
             return error.message
 
-    assert "No limit is specified" in eventually("the refusal", refusal)
+    assert "No limit is specified" in refusal()
     assert refusal(labels=x.KEEP) is None
