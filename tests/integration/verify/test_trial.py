@@ -8,6 +8,7 @@ from contextlib import suppress
 import pytest
 from harness import gpus
 from harness import objects as o
+from harness.admission import PLAIN_POD, admits
 from harness.adopted import is_ready
 from harness.operator import SUBNET, command, eventually
 
@@ -241,6 +242,8 @@ def test_admission_refuses_the_pods(site, kubelet):
     site.publish(kubelet.node)
     policy = {"metadata": {"name": "none"}, "spec": {"limits": [{"type": "Pod", "min": {"cpu": "1"}}]}}
     site.cluster.request("POST", f"/api/v1/namespaces/{site.namespace}/limitranges", policy)
+    pods = site.path("pod")
+    eventually("the limit", lambda: not admits(site.cluster, "POST", pods, PLAIN_POD, "minimum cpu usage"))
     check, verdict, found = play(site)
     assert (check, verdict) == ("start", "unknown")
     assert "minimum cpu usage per Pod" in found
