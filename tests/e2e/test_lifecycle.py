@@ -15,7 +15,7 @@ from compatibility import manual
 from harness.background import Background
 from harness.health import doctor
 from harness.history import History, subnet_of
-from harness.operator import answer
+from harness.operator import SUBNET, answer
 from harness.pods import Pods
 
 from e2e import backends, product, revisions
@@ -31,6 +31,11 @@ pytestmark = pytest.mark.e2e
 
 FLAGS = ("--lease-duration=15", "--renew-deadline=10", "--retry-period=2", "--fence-settle=1")
 SETTLE = "--fence-settle=1"
+INSTALLED = (
+    "namespaces,clusterroles,clusterrolebindings,validatingadmissionpolicies,deviceclasses,"
+    "validatingadmissionpolicybindings,validatingwebhookconfigurations,customresourcedefinitions,"
+    "mutatingadmissionpolicies,mutatingadmissionpolicybindings"
+)
 
 
 class LeaseHistory(History):
@@ -185,11 +190,27 @@ def driver_first(cluster: Cluster, pods: Pods) -> None:
 
     uninstall(cluster, "driver-nic")
     pods.undisturbed("keep-a2", "keep-b")
+    await_garbage_collector(cluster)
     uninstall(cluster, "../crds")
     pods.undisturbed("keep-a2", "keep-b")
     uninstall(cluster, "overlays/default")
     pods.undisturbed("keep-a2", "keep-b")
+    wait_for("the fence's DeviceClass to go with its owners", lambda: not left(cluster, "deviceclasses"))
     assert left(cluster) == []
+
+
+def await_garbage_collector(cluster: Cluster) -> None:
+    """Until it watches SharingAffinitySlices; only then does it end a deletion in the foreground. It looks
+    for new kinds every 30 s, and never collects what belongs to a kind that it has missed."""
+    spec = {
+        "driver": "probe.example.com",
+        "allNodes": True,
+        "pool": {"name": "probe", "generation": 1, "resourceSliceCount": 1},
+        "sharingAffinity": [SUBNET],
+    }
+    kind = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinitySlice"}
+    cluster.apply({**kind, "metadata": {"name": "probe"}, "spec": spec})
+    cluster.kubectl("delete", "sharingaffinityslice", "probe", "--cascade=foreground", timeout=180)
 
 
 def uninstall(cluster: Cluster, folder: str) -> None:
@@ -197,13 +218,8 @@ def uninstall(cluster: Cluster, folder: str) -> None:
     cluster.kubectl("delete", "--ignore-not-found", "-k", str(MANIFESTS / folder), timeout=90)
 
 
-def left(cluster: Cluster) -> list[str]:
+def left(cluster: Cluster, kinds: str = INSTALLED) -> list[str]:
     """Objects of the product that are still there."""
-    kinds = (
-        "namespaces,clusterroles,clusterrolebindings,validatingadmissionpolicies,deviceclasses,"
-        "validatingadmissionpolicybindings,validatingwebhookconfigurations,customresourcedefinitions,"
-        "mutatingadmissionpolicies,mutatingadmissionpolicybindings"
-    )
     label = "app.kubernetes.io/part-of=sharing-affinity"
     return cluster.kubectl("get", kinds, "--selector", label, "--output", "name").split()
 

@@ -23,7 +23,9 @@ from e2e import local
 from e2e.api import STRATEGIC_PATCH
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
+from e2e.fixtures import CRDS
 from e2e.product import MANIFESTS
+from sharing_affinity.api import policy_parameter
 from sharing_affinity.api.cordons import DeviceName, cordon_of
 from sharing_affinity.api.plans import StoredPlan, storing
 from sharing_affinity.runtime import leftovers
@@ -136,6 +138,19 @@ async def test_a_claim_that_is_freed_meanwhile_is_no_failure(own_control_plane: 
         site.cluster.request("PATCH", site.path("claim", "c", "status"), {"status": None}, content_type=MERGE)
         assert await leftovers.Remover(client).remove(found) == ""
     assert "annotations" not in site.get_claim("c")["metadata"]
+
+
+def test_the_parameter_is_removed_after_the_definitions(own_control_plane: Cluster) -> None:
+    """The garbage collector keeps an object whose owner is of a kind that it has never seen."""
+    cluster = own_control_plane
+    cluster.kubectl("delete", "-k", str(CRDS))
+    parameter = policy_parameter.encode(())
+    missed = {"apiVersion": "missed.example.com/v1", "kind": "Missed", "name": "m", "uid": "gone"}
+    parameter["metadata"]["ownerReferences"] = [missed]
+    cluster.apply(parameter)
+    code, found, _ = cleanup(cluster, "--yes")
+    assert (code, list(found)) == (0, [("DeviceClass", policy_parameter.NAME)])
+    assert cluster.kubectl("get", "deviceclasses", "--output", "name") == ""
 
 
 def told(site: Site) -> list[str]:
