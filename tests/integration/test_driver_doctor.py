@@ -108,15 +108,15 @@ def test_a_stale_socket(nic: RunningDriver) -> None:
 
 
 def test_a_damaged_checkpoint(nic: RunningDriver) -> None:
-    path = nic.driver.directory / "checkpoint.json"
-    kept = path.read_bytes()
-    path.write_bytes(b"\0" * 10)
+    nic.stop()  # a running driver would repair the file at its next read
     try:
-        (finding,) = examine(nic)
-        assert finding["check"] == "checkpoint"
-        assert "recovers the claims" in finding["remedy"]
+        (nic.driver.directory / "checkpoint.json").write_bytes(b"\0" * 10)
+        (finding,) = examine(nic, "checkpoint")
     finally:
-        path.write_bytes(kept)
+        nic.start_again()
+    assert "recovers the claims" in finding["remedy"]
+    assert examine(nic) == []
+    assert "1 prepared claims" in captured(nic)[1]
 
 
 def test_no_driver_no_kubelet_and_a_refusal(nic: RunningDriver, root: Path) -> None:
