@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import sys
 from collections.abc import Iterator
 
 import hypothesis
@@ -39,8 +40,17 @@ hypothesis.settings.register_profile("ci", _patient, derandomize=True, print_blo
 hypothesis.settings.load_profile("ci" if os.environ.get("CI") else "desk")
 
 
+def _log_apart() -> None:
+    """By default structlog prints to ``sys.stdout``, where a thread's line would spoil a command's output."""
+    structlog.reset_defaults()
+    structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.__stderr__))
+
+
+_log_apart()
+
+
 @pytest.fixture(autouse=True)
 def own_log() -> Iterator[None]:
     """Commands log to the stream of their test, which is closed when it ends."""
     yield
-    structlog.reset_defaults()
+    _log_apart()

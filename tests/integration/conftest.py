@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import structlog
 from harness.operator import SYSTEM, Process, Site, install, running
 from harness.scheduler import Scheduler, second_scheduler
 
@@ -49,10 +48,3 @@ def root() -> Iterator[Path]:
     """A folder with a short name: pytest's own are too long for Unix sockets below them."""
     with tempfile.TemporaryDirectory(prefix="drv-", dir="/tmp") as folder:
         yield Path(folder)
-
-
-@pytest.fixture(autouse=True)
-def logging_as_before() -> Iterator[None]:
-    """Commands that run in this process set up its logging."""
-    yield
-    structlog.reset_defaults()
