@@ -70,6 +70,7 @@ def test_a_failing_extractor_is_withheld_and_shows_on_its_slice_after_a_restart(
         note = eventually("the reason", lambda: site.events("three", "FailedAffinityAllocation"))[0]["note"]
         assert "extractor of sharing affinity key subnet fails on the claim (runtime)" in note
         site.delete_pod("three")
+        eventually("the good pool's conditions", lambda: site.condition(good)["Joined"][0] == "True")
         before = conditions(site)
 
     with running(kubeconfig, *flags) as process:

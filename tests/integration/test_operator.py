@@ -106,8 +106,15 @@ def test_a_pod_needs_a_device_with_free_capacity_and_the_same_lock(operator: Pro
     assert site.allocation("a3") == (node, "eth1")
 
 
+def joined_pool(site: Site) -> None:
+    """A pod that the operator sees between the two slices of a pool gets an Event about that first."""
+    node = site.node("n1")
+    site.publish(node)
+    eventually("the pool", lambda: site.condition(node)["Joined"][0] == "True")
+
+
 def test_a_claim_without_keys_stays_pending_and_says_why(operator: Process, site: Site) -> None:
-    site.publish(site.node("n1"))
+    joined_pool(site)
     site.run("plain", None)
     events = eventually("the reason", lambda: site.events("plain", "FailedAffinityAllocation"))
 
@@ -194,7 +201,7 @@ def test_two_pods_with_different_values_for_one_device(operator: Process, site: 
 def test_a_malformed_config_affects_only_its_pod(
     operator: Process, site: Site, config: dict[str, Any], says: str
 ) -> None:
-    site.publish(site.node("n1"))
+    joined_pool(site)
     site.claim("bad", config=config)
     site.pod("bad")
     (event, *more) = eventually("the reason", lambda: site.events("bad"))
