@@ -565,7 +565,7 @@ def test_claims_are_written_no_faster_than_the_limit(kubeconfig: Path, site: Sit
             site.pod(f"p{number}")
         site.until_bound(*(f"p{number}" for number in range(8)))
         took = time.monotonic() - started
-        assert operator.metric("claim_writes_total", 'outcome="written"') == 8
+        eventually("eight writes", lambda: operator.metric("claim_writes_total", 'outcome="written"') == 8)
 
     assert took > (2 * 8 - 2) / 10 - 0.1
 
@@ -597,7 +597,7 @@ def test_sigint_is_a_graceful_stop_too(kubeconfig: Path) -> None:
     with running(kubeconfig, *FAST) as operator:
         operator.process.send_signal(signal.SIGINT)
         assert operator.process.wait(60) == 0
-        assert operator.said("lease released")
+        eventually("the log line", lambda: operator.said("lease released"))
 
 
 def test_a_deleted_view_is_restored(kubeconfig: Path, site: Site) -> None:

@@ -44,7 +44,10 @@ def ended(*processes: Process) -> None:
     """Each has ended by itself, and said why."""
     for process in processes:
         assert process.process.wait(60) == 1
-        assert process.said("the API server went back to an earlier state")
+    eventually(
+        "the log lines",
+        lambda: all(process.said("the API server went back to an earlier state") for process in processes),
+    )
 
 
 @pytest.mark.parametrize(
@@ -63,6 +66,8 @@ def test_no_device_is_allocated_by_an_outdated_state_after_a_restore(
     with running(kubeconfig, *FAST, *options) as leader:
         # Until a pod is bound, kube-scheduler may take its claim back for another one.
         eventually("the first pod", lambda: site.node_of("before"), process=leader)
+        # The view from before the allocation shows a free device, too.
+        eventually("the device to be in use", lambda: not free(site), process=leader)
         etcd.save(tmp_path / "backup.db")
         site.delete_pod("before")
         site.delete_claim("before")

@@ -63,8 +63,9 @@ def test_an_event_has_the_id_of_the_decision_in_the_log(operator: Process, site:
     site.until_bound("a")
     site.run("b", "b")
     event = eventually("the Event", lambda: site.events("b", Reason.NO_NODE))[0]
-    lines = [json.loads(line) for line in operator.lines if '"decision"' in line]
     decision = event["metadata"]["annotations"][DECISION_ANNOTATION]
+    eventually("the log line", lambda: operator.said(decision))
+    lines = [json.loads(line) for line in operator.lines if '"decision"' in line]
     told = [line for line in lines if line["decision"] == decision]
     allocated = [line for line in lines if line["event"] == "allocated"]
 
