@@ -9,7 +9,18 @@ import pytest
 from harness import webhook
 from harness.adopted import DRIVERS, conditions, contend
 from harness.health import doctor, doctor_once_fenced, explain
-from harness.operator import MERGE, QUICK_LEASE, RBAC, SYSTEM, Site, command, eventually, install, running
+from harness.operator import (
+    ACCOUNT,
+    MERGE,
+    QUICK_LEASE,
+    RBAC,
+    SYSTEM,
+    Site,
+    command,
+    eventually,
+    install,
+    running,
+)
 from harness.shell import shell
 
 from e2e.errors import ApiError
@@ -88,6 +99,9 @@ def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
             if "resourceclaims/binding" not in r["resources"]
         ]
         site.cluster.request("PATCH", role, {"rules": rules}, content_type=MERGE)
+        user = f"--as=system:serviceaccount:{SYSTEM}:{ACCOUNT}"
+        may = ("auth", "can-i", "update", "resourceclaims.resource.k8s.io", "--subresource=binding", user)
+        eventually("the right to end", lambda: site.cluster.kubectl(*may, check=False).startswith("no"))
         site.run("pod")
         found = eventually("the finding", lambda: doctor(site.cluster.kubeconfig)["wrong"]["leader"])
         assert "leads, but allocates nothing: no allocation can be written" in found

@@ -448,7 +448,8 @@ async def test_a_missing_binding_permission_is_reported(
             writer = make_writer(limited)
             for number in itertools.count():
                 result = await writer.write(order(claims.create(f"c{number}")))
-                if "ValidatingAdmissionPolicy" not in result.message or number > 50:
+                # Until the server has loaded the policy and the role, it refuses for other reasons.
+                if "resourceclaims/binding" in result.message or number > 50:
                     break
                 await asyncio.sleep(0.2)
     finally:
@@ -578,11 +579,11 @@ async def test_a_list_in_pages_then_changes_as_they_happen(client: Client, claim
 
 
 async def test_opaque_parameters_arrive_as_they_are(client: Client, claims: Claims) -> None:
-    claims.create("c")
+    uid = claims.create("c")["metadata"]["uid"]
     async with collect(client, CLAIMS) as (feed, seen):
         await until("the list", lambda: feed.synced)
 
-        raw = next(c.raw for c in seen if isinstance(c, Upsert) and c.raw["metadata"]["name"] == "c")
+        raw = next(c.raw for c in seen if isinstance(c, Upsert) and c.raw["metadata"]["uid"] == uid)
         assert raw["spec"]["devices"]["config"][0]["opaque"]["parameters"] == PARAMETERS
 
 
