@@ -62,12 +62,18 @@ def generation(cluster: Cluster, node: str, above: int = 0) -> int:
     return wait_for(f"complete pool on {node} above generation {above}", newer)
 
 
+def until_published(cluster: Cluster, node: str) -> int:
+    """Wait for a new pool and for its condition, which is written last. Returns the generation."""
+    found = generation(cluster, node)
+    wait_for("condition", lambda: "status" in pool_objects(cluster, node)[1][0])
+    return found
+
+
 def test_pool_is_complete_fenced_and_owned(
     installed: Cluster, node: str, kubeconfig: Path, root: Path
 ) -> None:
     with running(driver_options(root, node), kubeconfig):
-        assert generation(installed, node) == 1
-        wait_for("condition", lambda: "status" in pool_objects(installed, node)[1][0])
+        assert until_published(installed, node) == 1
         (devices,), (metadata,) = pool_objects(installed, node)
     assert [device["name"] for device in devices["spec"]["devices"]] == ["eth1", "eth2"]
     for device in devices["spec"]["devices"]:
@@ -101,7 +107,7 @@ def test_nothing_is_written_when_nothing_changed(
     installed: Cluster, node: str, kubeconfig: Path, root: Path
 ) -> None:
     with running(driver_options(root, node), kubeconfig) as made:
-        generation(installed, node)
+        until_published(installed, node)
         before = pool_objects(installed, node)
         made.restart()
         publish_again(made.driver)
@@ -129,7 +135,7 @@ def test_edited_slices_are_restored(
     installed: Cluster, node: str, kubeconfig: Path, root: Path, side: str
 ) -> None:
     with running(driver_options(root, node), kubeconfig):
-        first = generation(installed, node)
+        first = until_published(installed, node)
         (devices,), (metadata,) = pool_objects(installed, node)
         if side == "devices":
             devices["spec"]["devices"][0].pop("taints")
