@@ -9,6 +9,7 @@ import pytest
 from harness.nic import DRIVER, NodeDriver, nic_claim, nic_config, on_a_node
 
 from affinity_driver.kube import ApiError, KubeClient, Login
+from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.names import fresh
 from e2e.product import Product
@@ -80,6 +81,14 @@ def apply(nic: NodeDriver, claim: dict[str, Any], manager: str, *devices: dict[s
         "status": {"devices": list(devices)},
     }
     nic.cluster.request("PATCH", f"{path_of(claim)}/status?fieldManager={manager}", body, content_type=APPLY)
+
+
+def may_write_status(nic: NodeDriver) -> bool:
+    """Whether the API server gives the driver its right to ``status.devices`` now."""
+    resource = {"group": "resource.k8s.io", "resource": "resourceclaims", "subresource": "driver"}
+    spec = {"resourceAttributes": {**resource, "name": DRIVER, "verb": "associated-node:patch"}}
+    path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+    return bool(ApiClient(nic.kubeconfig).request("POST", path, {"spec": spec})["status"]["allowed"])
 
 
 def test_the_status_of_a_prepared_claim_has_its_device(nic: NodeDriver) -> None:
@@ -174,6 +183,7 @@ def test_a_missing_permission_for_the_status_fails_no_prepare(nic: NodeDriver) -
     assert len(rules) == len(role["rules"]) - 1
     nic.cluster.request("PUT", ROLE, {**role, "rules": rules})
     try:
+        wait_for("the right to be gone", lambda: not may_write_status(nic))
         claim = nic.claim("a")
 
         def refused() -> bool:
