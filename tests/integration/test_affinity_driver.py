@@ -86,7 +86,8 @@ def test_a_placeholder_driver_migrates_while_its_claims_run(operator: Process, s
     """The KEP's status quo: devices have capacity for one claim, and grow once it came. The claims carry
     their configuration all the same, so nothing has to be drained."""
     node = site.node("n1")
-    site.publish(node, slots=1, extractors=None, fenced=False)
+    # No second device: kube-scheduler may see the next pod before it sees that the first has grown.
+    site.publish(node, ["eth1"], slots=1, extractors=None, fenced=False)
     site.run("a-1", "a")
     site.until_bound("a-1")
     site.publish(node, extractors=None, fenced=False)
@@ -176,7 +177,8 @@ def test_an_allocation_past_the_fence_withholds_the_driver(operator: Process, si
 
 def test_the_operator_may_write_no_other_rule(control_plane: Cluster, kubeconfig: Path, site: Site) -> None:
     client = ApiClient(kubeconfig)
-    site.declare(SUBNET)
+    # Does not compile, so the module's operator creates no rule: a dry run fails if the name is taken.
+    site.declare({"name": "subnet", "expression": "object."})
     uid = control_plane.request("GET", f"{DRIVERS}/{site.driver}")["metadata"]["uid"]
     owner = {
         "apiVersion": "sharingaffinity.dev/v1alpha1",
