@@ -81,6 +81,18 @@ class Rollout:
     def published(self, node: str) -> dict[str, str]:
         return {extractor["name"]: extractor["expression"] for extractor in self.extractors(node)}
 
+    def until_joined(self, node: str) -> None:
+        """Wait until the operator uses the extractors that a pool publishes now, and the driver and the
+        operator have written their conditions."""
+
+        def probe() -> bool:
+            item = pool_objects(self.site.cluster, node, self.site.driver)[1][0]
+            true = {one["type"]: one for one in item["status"]["conditions"] if one["status"] == "True"}
+            current = true["Joined"]["observedGeneration"] == item["metadata"]["generation"]
+            return current and "Published" in true
+
+        eventually(f"{node} joined", probe, process=self.process)
+
     def becomes(self, node: str, device: str, state: str) -> None:
         """Wait for a device's state in the operator's view, which follows a little later."""
         row = f"{node}/{device}"
@@ -113,10 +125,12 @@ def drivers(site: Site, nodes: tuple[str, str]) -> Iterator[tuple[RunningDriver,
             for node in nodes
         ]
         kubeconfig = site.cluster.kubeconfig
-        with running(options[0], kubeconfig) as one, running(options[1], kubeconfig) as two:
-            for node in nodes:
-                wait_for(f"pool {node}", complete(site.cluster, node, site.driver))
-            yield one, two
+        # One after the other: the first pod goes to the node whose fence has settled first.
+        with running(options[0], kubeconfig) as one:
+            wait_for("the first pool", complete(site.cluster, nodes[0], site.driver))
+            with running(options[1], kubeconfig) as two:
+                wait_for("the second pool", complete(site.cluster, nodes[1], site.driver))
+                yield one, two
         for node in nodes:
             for item in pool_objects(site.cluster, node, site.driver)[1]:
                 site.cluster.request("DELETE", f"{METADATA}/{item['metadata']['name']}")
@@ -149,6 +163,7 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
     assert "new-1" in told
     wait_for("the idle pool carries it", lambda: rollout.published(two).keys() == {"subnet", "pkey"})
     assert rollout.published(one).keys() == {"subnet"}
+    rollout.until_joined(two)
     assert rollout.place("keyed", subnet="b", pkey="p")[0] == two
     assert rollout.place("new-2", subnet="a")[0] == one
 
@@ -183,6 +198,7 @@ def test_a_new_driver_version_ends_a_roll_out_and_a_hold_outlives_it(
 ) -> None:
     node, other = nodes
     before = rollout.published(node)
+    rollout.until_joined(node)  # hold gives up if a condition is written between its read and its write
     rollout.run("hold", f"--pool={node}")
     assert rollout.place("held", subnet="a")[0] == node
     for driver in drivers:
@@ -230,6 +246,8 @@ def test_existing_devices_become_managed_while_claims_hold_them(
             jsonschema.validate(plan, SCHEMA)
             assert [pool["breaks"] for pool in plan["pools"]] == [True]
             rollout.drain("odd")
+            odd = f"{site.path('claim')}?fieldSelector=metadata.name=odd"
+            wait_for("its claim to go", lambda: not site.cluster.request("GET", odd)["items"])
             rollout.run("plan", "--retire=subnet", "--pool=nowhere", code=2)
             assert "Locked subnet=a" in rollout.run("plan", "-f", rollout.file(subnet=SUBNET))
             driver.restart(affinity=True)
@@ -240,6 +258,7 @@ def test_existing_devices_become_managed_while_claims_hold_them(
             # Downgrade: fence and metadata go together, and kube-scheduler shares freely again.
             driver.restart(affinity=False)
             wait_for("an open pool again", lambda: not rollout.published(node))
+            eventually("the operator to let go", lambda: not site.table(), process=rollout.process)
             assert rollout.place("c-1", subnet="c") == (node, "eth1")
             # Managed again: eth1 has holders of two subnets and is closed until one kind is gone.
             driver.restart(affinity=True)
