@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 import yaml
-from harness.operator import MERGE, ROOT
+from harness.admission import PLAIN_POD, admits
+from harness.operator import MERGE, ROOT, eventually
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
@@ -24,6 +25,8 @@ def admit(cluster: Cluster, namespace: str, spec: dict[str, Any]) -> None:
     labels = {"metadata": {"labels": RESTRICTED}}
     path = f"/api/v1/namespaces/{namespace}"
     cluster.request("PATCH", path, labels, content_type=MERGE)
+    # Admission reads the labels of a namespace from a cache.
+    eventually("the label", lambda: not admits(cluster, "POST", f"{path}/pods", PLAIN_POD, "PodSecurity"))
     # The account is of another namespace and has no say here.
     body = {"metadata": {"name": "pod"}, "spec": {**spec, "serviceAccountName": "default"}}
     body["spec"]["priorityClassName"] = ""
