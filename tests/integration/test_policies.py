@@ -73,6 +73,7 @@ class User:
         self.namespace = namespace
         everything = {"apiGroups": ["resource.k8s.io"], "resources": ["*"], "verbs": ["*"]}
         self.api = ApiClient(account(cluster, namespace, name, everything))
+        wait_for("the rights", lambda: self.api.request("GET", self.path("resourceclaims")))
 
     def path(self, plural: str, name: str = "", subresource: str = "") -> str:
         base = f"/apis/resource.k8s.io/v1/namespaces/{self.namespace}/{plural}"
