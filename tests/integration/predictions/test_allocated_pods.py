@@ -71,12 +71,15 @@ def test_pods_with_a_gpu_and_a_shared_nic_go_straight_to_the_free_gpus(operator,
                 f"{RESOURCES}/resourceslices", {"metadata": {"name": f"gpus-{node}"}, "spec": spec}
             )
 
-    for pod in ("first", "second", "third"):
+    pods = ("first", "second", "third")
+    for pod in pods:
         site.run(pod, containers=containers(**{resource: "1"}))
-    site.until_bound("first", "second")
-    assert sorted(map(site.node_of, ("first", "second"))) == equipped
-    eventually("the refusal", lambda: f"4 Insufficient {resource}" in str(site.condition_of("third")))
-    assert site.allocation("third") is None
+    # Any of them may be left over: a new pod overtakes one that came before the operator saw the last pool.
+    eventually("two binds", lambda: sum(bool(site.node_of(pod)) for pod in pods) >= 2)
+    waiter, *bound = sorted(pods, key=site.node_of)
+    assert list(map(site.node_of, bound)) == equipped
+    eventually("the refusal", lambda: f"4 Insufficient {resource}" in str(site.condition_of(waiter)))
+    assert site.allocation(waiter) is None
 
-    site.delete_pod("first")
-    site.until_bound("third")
+    site.delete_pod(bound[0])
+    site.until_bound(waiter)
