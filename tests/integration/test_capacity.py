@@ -77,13 +77,12 @@ def replica_set(site, name, subnet):
 def test_command_files_and_metrics_agree(control_plane, namespace, tmp_path):
     cluster, site, kubeconfig = control_plane, Site(control_plane, namespace), control_plane.kubeconfig
     with operator.running(operator.install(cluster), "--fence-settle=0") as process:
-        first, second, spare = site.node("n1"), site.node("n2"), site.node("n3")
+        first, second, spare = site.node("n1"), site.node("n2"), site.node("n3", unschedulable=True)
         site.publish(first, ("eth1",), slots=4)
         replica_set(site, "web", "a")
         site.publish(second, ("eth1",), slots=4)
         site.run("pinned", "a", nodeSelector={"kubernetes.io/hostname": second})
         site.until_bound("pinned")
-        cluster.kubectl("cordon", spare)
         site.publish(spare, ("eth1",), slots=4)
         for name, subnet in (("b1", "b"), ("b2", "b"), ("keyless", None)):
             site.run(name, subnet)
