@@ -69,7 +69,8 @@ def test_the_operator_allocates_and_follows_its_rights(own_control_plane, back_a
         answer = explain(person)
         assert (answer["node"], answer["unseen"]) == (None, [])
         grant(cluster, "sharing-affinity-admin", "get")
-        answer = eventually("fewer rights", lambda: (found := explain(person))["unseen"] and found)
+        eventually("fewer rights", lambda: explain(person)["unseen"])
+        answer = explain(person)  # the last one may have listed some kinds with the old rights
         assert answer["node"]
         assert {entry["kind"] for entry in answer["unseen"]} == {kind.kind for kind in ADVISORY} - {
             "PodGroup"
