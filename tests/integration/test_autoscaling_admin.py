@@ -147,10 +147,12 @@ def test_every_removal_takes_the_pods_along(own_control_plane):
         run = command(cluster.kubeconfig, "cleanup", "-o", "json", *flags)
         return run.returncode, {entry["name"] for entry in json.loads(run.stdout)["leftovers"]}
 
-    _, orphans, owned = create("deleted"), create("orphaned"), create("owned")
+    # The garbage collector orphans only pods that it has seen. When it deletes the last ones, it knows all.
+    orphans, owned, _ = create("orphaned"), create("owned"), create("deleted")
     cluster.kubectl("delete", "sang", "deleted")
-    cluster.kubectl("delete", "sang", "orphaned", "--cascade=orphan")
     eventually("the pods of the deleted group to go", lambda: pods() == orphans | owned)
+    cluster.kubectl("delete", "sang", "orphaned", "--cascade=orphan")
+    assert pods() == orphans | owned
 
     report_ready(cluster, "owned")
     cluster.kubectl("run", "copy", "--image=pause", "--labels=sharingaffinity.dev/placeholder=keep")
