@@ -134,9 +134,12 @@ def test_sigterm_leaves_nothing_but_state(control_plane: Cluster, root: Path, no
 def test_the_next_process_removes_the_sockets_of_a_killed_one(
     control_plane: Cluster, root: Path, node: str
 ) -> None:
+    registry, killed = root / "plugins_registry", set()
     for _ in range(3):
         with process(control_plane, root, node, "nic", "--no-publish") as made:
-            wait_for("one registration", lambda: len(list((root / "plugins_registry").iterdir())) == 1)
+            wait_for("a new registration", lambda: set(registry.iterdir()) - killed)
+            (own,) = registry.iterdir()
+            killed.add(own)
             made.send_signal(signal.SIGKILL)
             made.wait()
     names = [path.name for path in (root / "plugins" / "nic.sharingaffinity.dev").iterdir()]
