@@ -102,7 +102,7 @@ class Program:
     """One process of ``sharing-affinity``. Its log is kept; `kill` is SIGKILL, `stop` is SIGTERM."""
 
     def __init__(self, command: str, kubeconfig: Path, *flags: str, wrapper: Sequence[str] = ()) -> None:
-        self.lines: list[str] = []
+        self._lines: list[str] = []
         self.port = 0
         """Of the probes."""
         argv = [
@@ -110,14 +110,22 @@ class Program:
             "--http", "127.0.0.1:0", "--log-format", "json", "--log-level", "debug", *flags,
         ]  # fmt: skip
         self.process = forks.start([*map(str, argv)], wrapper)
-        threading.Thread(target=self._read, daemon=True).start()
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
 
     def _read(self) -> None:
         assert self.process.stdout is not None
         for line in self.process.stdout:
-            self.lines.append(line.rstrip("\n"))
+            self._lines.append(line.rstrip("\n"))
             if not self.port and (found := re.search(r'"port": (\d+)', line)):
                 self.port = int(found[1])
+
+    @property
+    def lines(self) -> list[str]:
+        """The log so far; all of it once the process has ended."""
+        if self.process.poll() is not None:
+            self._reader.join(PATIENCE)
+        return list(self._lines)
 
     @property
     def log(self) -> str:
@@ -125,7 +133,7 @@ class Program:
 
     def said(self, text: str) -> int:
         """How many lines of the log contain ``text``."""
-        return sum(text in line for line in list(self.lines))
+        return sum(text in line for line in self.lines)
 
     def get(self, path: str) -> tuple[int, str]:
         """A probe: status and text; status 0 while nothing listens."""

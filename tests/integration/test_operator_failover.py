@@ -597,7 +597,7 @@ def test_sigint_is_a_graceful_stop_too(kubeconfig: Path) -> None:
     with running(kubeconfig, *FAST) as operator:
         operator.process.send_signal(signal.SIGINT)
         assert operator.process.wait(60) == 0
-        eventually("the log line", lambda: operator.said("lease released"))
+        assert operator.said("lease released")
 
 
 def test_a_deleted_view_is_restored(kubeconfig: Path, site: Site) -> None:

@@ -44,10 +44,7 @@ def ended(*processes: Process) -> None:
     """Each has ended by itself, and said why."""
     for process in processes:
         assert process.process.wait(60) == 1
-    eventually(
-        "the log lines",
-        lambda: all(process.said("the API server went back to an earlier state") for process in processes),
-    )
+        assert process.said("the API server went back to an earlier state")
 
 
 @pytest.mark.parametrize(
