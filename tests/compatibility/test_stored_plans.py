@@ -6,11 +6,14 @@ from pathlib import Path
 from harness import objects as o
 from harness.preempting import Preempting
 
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.reader import format_time, parse_time
 
 EVICTING, CLOSING, EVICTED = json.loads(
     (Path(__file__).parent / "stored/39e537f/conditions.json").read_text()
 )
+REPACKING = json.loads((Path(__file__).parent / "stored/0569c6c/repacking.json").read_text())
+"""A Deployment has six replicas on three devices. The first of two victims is ending, and its replacement is
+bound but not ready."""
 
 
 def resumed(condition):
@@ -42,3 +45,41 @@ def test_a_pod_that_had_evicted_rests_and_then_evicts_again():
         assert (w.evicted, w.closed()) == ([], {"eth1": "waiter"})
         w.wait(45)
         assert w.evicted == ["cheaper"]
+
+
+def key_of(raw):
+    return raw["metadata"]["namespace"], raw["metadata"]["name"]
+
+
+def condition_of(pod, kind):
+    return next((one for one in pod["status"]["conditions"] if one["type"] == kind), {})
+
+
+def test_moves_go_on_when_the_replacement_is_ready():
+    pods = {raw["metadata"]["uid"]: raw for raw in REPACKING if raw["kind"] == "Pod"}
+    (plan,) = filter(None, (condition_of(pod, "sharingaffinity.dev/Preemption") for pod in pods.values()))
+    first, second = (pods[uid] for uid in json.loads(plan["message"])["victims"])
+    (replacement,) = (pod for pod in pods.values() if condition_of(pod, "Ready").get("status") == "False")
+    w = Preempting("off", *REPACKING, repack=True, clean_reserve=0.0)
+    w.now = parse_time(plan["lastTransitionTime"]) + 5
+    w.fail_over()
+    w.wait(20)
+    assert (w.evicted, w.closed()) == ([], {"eth1": "waiter"})
+
+    namespace, name = key_of(first)
+    w.gone("Pod", name, namespace)
+    w.gone("ResourceClaim", first["status"]["resourceClaimStatuses"][0]["resourceClaimName"], namespace)
+    w.wait(10)
+    assert (w.evicted, w.closed()) == ([], {"eth1": "waiter"})
+
+    ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_time(w.now)}
+    w.change(key_of(replacement), "status", conditions=[ready])
+    whole = {"readyReplicas": 6, "availableReplicas": 6, "terminatingReplicas": 0}
+    for raw in REPACKING:
+        if raw["kind"] in ("ReplicaSet", "Deployment"):
+            status = {
+                field: value for field, value in raw["status"].items() if field != "unavailableReplicas"
+            }
+            w.show({**raw, "status": status | whole})
+    w.wait(10)
+    assert (w.evicted, w.closed()) == ([second["metadata"]["name"]], {"eth1": "waiter"})
