@@ -394,6 +394,8 @@ class Evict:
 
     pod: PodKey
     victims: tuple[Victim, ...]
+    dry_run: tuple[Victim, ...] = ()
+    """The victims for which a dry run must pass before any of ``victims`` is evicted."""
 
 
 PlanOrder = StorePlan | Evict

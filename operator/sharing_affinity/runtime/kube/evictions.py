@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 from sharing_affinity.runtime.kube.kinds import PODS
+
+DRY_RUN: Final = {"dryRun": "All"}
+"""The query of a dry run. With the option in the body alone, admission would take the request for real."""
 
 
 def eviction(namespace: str, name: str, uid: str) -> tuple[str, dict[str, Any]]:

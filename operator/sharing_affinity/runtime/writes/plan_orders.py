@@ -14,7 +14,7 @@ import structlog
 from sharing_affinity.api import plans
 from sharing_affinity.engine.types import Evict, PlanOrder, StorePlan
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.evictions import eviction
+from sharing_affinity.runtime.kube.evictions import DRY_RUN, eviction
 from sharing_affinity.runtime.kube.kinds import PODS
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.writes.writer import Writer
@@ -48,20 +48,25 @@ async def _store(order: StorePlan, writer: Writer) -> None:
 
 
 async def _evict(order: Evict, writer: Writer, metrics: Metrics, leads: Callable[[], bool]) -> None:
-    """Evict one victim after the other. A refusal ends the round, so that no more pods end in vain."""
-    for victim in order.victims:
+    """Evict one victim after the other. A refusal ends the round, so that no more pods end in vain.
+
+    The dry runs come first, because the engine cannot know what admission refuses.
+    """
+    requests = [(victim, True) for victim in order.dry_run] + [(victim, False) for victim in order.victims]
+    for victim, dry_run in requests:
         if not leads():
             return
         about = {"pod": f"{victim.namespace}/{victim.name}", "waiter": "/".join(order.pod)}
         path, body = eviction(*victim)
         try:
-            await writer.send(victim.namespace, "POST", path, body=body)
+            await writer.send(victim.namespace, "POST", path, body=body, params=DRY_RUN if dry_run else None)
         except (ApiError, NoAnswerError) as error:
             status = error.status if isinstance(error, ApiError) else 0
             if status in (404, 409):
                 continue  # the pod is gone, or has been replaced
             metrics.evictions.labels("refused" if status == 429 else "failed").inc()
-            log.warning("pod not evicted", **about, problem=str(error))
+            log.warning("pod not evicted", **about, dry_run=dry_run, problem=str(error))
             return
-        metrics.evictions.labels("evicted").inc()
-        log.info("pod evicted", **about)
+        if not dry_run:
+            metrics.evictions.labels("evicted").inc()
+            log.info("pod evicted", **about)
