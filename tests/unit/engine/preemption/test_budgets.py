@@ -66,3 +66,21 @@ def test_a_refusal_names_the_budget_that_has_changed():
         "EvictionRefused",
         True,
     )
+
+
+def test_no_pod_is_evicted_while_a_budget_that_has_shrunk_covers_only_some_victims():
+    """Each dry run would pass, because a dry run uses no budget."""
+    w = Preempting("evict")
+    w.show(budget("pdb", 2, selector={}))
+    w.start("first", "A")
+    w.start("second", "A")
+    w.refusing = {"first", "second"}
+    w.start("waiter", "B", 10)
+    assert w.objects["Pod", "default", "waiter"]["status"]["conditions"][0]["reason"] == "EvictingHolders"
+    w.show(budget("pdb", 1, selector={}))
+    w.refusing = set()
+    w.wait(10)
+    assert w.evicted == []
+    w.show(budget("pdb", 2, selector={}))
+    w.wait(10)
+    assert w.evicted == ["first", "second"]
