@@ -1,4 +1,4 @@
-"""Upgrade the last release with kubectl, roll it back, and install again, while pods use the NIC."""
+"""Upgrade 0.1.0-c with kubectl, roll it back, and install again, while pods use the NIC."""
 
 import json
 
@@ -19,7 +19,7 @@ FLAGS = (*STEADY_LEASE, "--fence-settle=1")
 
 def test_upgrade_roll_back_and_install_again(two_nodes, namespace, tmp_path):
     node, pods = two_nodes.nodes()[0], Pods(two_nodes, namespace)
-    release = revisions.RELEASES[-1]
+    release = "adbb6aa"  # the steps after the rollback delete policies that later releases need
     old, new = AsPods(two_nodes, node, revisions.extract(release, tmp_path), release), AsPods(two_nodes, node)
     template = demo.claim_template("nic-tolerant", "b")
     template["metadata"]["namespace"] = namespace
