@@ -148,6 +148,14 @@ spec:
             description: Run sharing-affinity doctor. The log of the operator has the answers of the API server.
             runbook: docs/troubleshooting.md#sharingaffinityevictionsfail
             runbook_url: docs/troubleshooting.md#sharingaffinityevictionsfail
+        - alert: SharingAffinityPlannerErrors
+          expr: sum by (planner) (increase(sharing_affinity_planner_errors_total[1h])) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: 'The {{ $labels.planner }} planner of the operator had an internal error'
+            description: Allocation continues. Report a bug with the log of the operator.
+            runbook: docs/troubleshooting.md#sharingaffinityplannererrors
+            runbook_url: docs/troubleshooting.md#sharingaffinityplannererrors
         - alert: SharingAffinityAuditDifference
           expr: increase(sharing_affinity_audit_differences_total[1h]) > 0
           labels: {severity: critical}

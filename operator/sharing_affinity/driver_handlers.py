@@ -25,6 +25,7 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, Kind
 from sharing_affinity.runtime.process.pacing import backoff
+from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected
 
 log = structlog.get_logger("fence")
@@ -47,10 +48,16 @@ class Fences:
     ``rules`` are DeviceTaintRules in the version that the server has."""
 
     def __init__(
-        self, client: Client, ask: Ask, now: Callable[[], float], leading: Callable[[], bool], rules: Kind
+        self,
+        client: Client,
+        ask: Ask,
+        now: Callable[[], float],
+        leading: Callable[[], bool],
+        rules: Kind,
+        metrics: Metrics | None = None,
     ) -> None:
         self._client, self._ask, self._leading, self.rules = client, ask, leading, rules
-        self._now, self.others = now, OthersAffected(client, ask, now, leading)
+        self._now, self.others = now, OthersAffected(client, ask, now, leading, metrics)
 
     async def keep(self, name: str) -> None:
         """Return when the fence stands, or the object of this name is not there or cannot be used."""

@@ -93,6 +93,11 @@ SharingAffinityEvictionsFail is silent after 30m: budgets refuse them
     sharing_affinity_evictions_total{outcome="refused"} 0+30x70
     sharing_affinity_evictions_total{outcome="failed"} 0x70
     sharing_affinity_evictions_total{outcome="evicted"} 0x70
+SharingAffinityPlannerErrors fires after 12m
+    sharing_affinity_planner_errors_total{planner="preemption"} 0x9 1x9
+    sharing_affinity_planner_errors_total{planner="scale-up"} 0x20
+SharingAffinityPlannerErrors is silent after 75m: the error has not come again
+    sharing_affinity_planner_errors_total{planner="preemption"} 0x9 1x70
 SharingAffinityAuditDifference fires after 12m
     sharing_affinity_audit_differences_total 0x9 1x9
 SharingAffinityLateWakeups fires after 30m

@@ -40,6 +40,7 @@ BOUNDED = {
     "capacity": "a bounded number of the names that drivers publish",
     "category": "who ends the wait of a pod",
     "cause": "causes of refusals",
+    "planner": "preemption, scale-up or adoption",
     "version": "the operator's own",
     "le": "buckets",
 }

@@ -2268,6 +2268,15 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               }
+            },
+            {
+              "refId": "E",
+              "expr": "sum(increase(sharing_affinity_planner_errors_total[1h]))",
+              "legendFormat": "planner errors",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
             }
           ],
           "fieldConfig": {
@@ -3366,6 +3375,15 @@ spec:
         summary: The operator cannot evict holders for pods of higher priority
       expr: sum(increase(sharing_affinity_evictions_total{outcome="failed"}[1h])) > 10 and sum(increase(sharing_affinity_evictions_total{outcome="evicted"}[1h])) == 0
       for: 5m
+      labels:
+        severity: warning
+    - alert: SharingAffinityPlannerErrors
+      annotations:
+        description: Allocation continues. Report a bug with the log of the operator.
+        runbook: docs/troubleshooting.md#sharingaffinityplannererrors
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityplannererrors" | quote }}
+        summary: The {{ "{{" }} $labels.planner }} planner of the operator had an internal error
+      expr: sum by (planner) (increase(sharing_affinity_planner_errors_total[1h])) > 0
       labels:
         severity: warning
     - alert: SharingAffinityAuditDifference

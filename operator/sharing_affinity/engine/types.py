@@ -426,6 +426,8 @@ class Review:
     moved: int = 0
     repacked: int = 0
     """The pods that repacking has evicted, and the devices that it has handed over."""
+    errors: tuple[Exception, ...] = ()
+    """The exceptions of closing, evicting and repacking. They end a plan, but not the operator."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from enum import StrEnum
 
 import prometheus_client
 from prometheus_client import CollectorRegistry, Gauge, Histogram, ProcessCollector
@@ -20,6 +21,14 @@ from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.capacity_metrics import CapacityMetrics
 
 PREFIX = "sharing_affinity_"
+
+
+class Planner(StrEnum):
+    """The optional parts whose exceptions do not stop allocation."""
+
+    PREEMPTION = "preemption"
+    SCALE_UP = "scale-up"
+    ADOPTION = "adoption"
 
 
 class Metrics:
@@ -131,6 +140,11 @@ class Metrics:
             "late_wakeups",
             "Pods that were placed only by the periodic retry (expected: 0).",
         )
+        self._planner_errors = self._counter(
+            "planner_errors",
+            "Internal errors, by planner: preemption (also repacking), scale-up or adoption (expected: 0).",
+            "planner",
+        )
         self.loop_lag = self._gauge(
             "loop_lag_seconds", "Longest time that the event loop was blocked in its last round."
         )
@@ -150,6 +164,8 @@ class Metrics:
             self.reopenings.labels(ending.value)
         for answer in ("evicted", "refused", "failed"):
             self.evictions.labels(answer)
+        for planner in Planner:
+            self._planner_errors.labels(planner.value)
         for kind in FEEDS:
             self.refused_objects.labels(kind.kind)
         self.show_parked(Counter())
@@ -192,6 +208,11 @@ class Metrics:
         self.repacked = self.repacked[0] + review.repacked, self.repacked[1] + review.moved
         for ending in review.endings:
             self.reopenings.labels(ending.value).inc()
+        self.count_errors(Planner.PREEMPTION, len(review.errors))
+
+    def count_errors(self, planner: Planner, errors: int = 1) -> None:
+        """Count the exceptions of a planner. Any thread may call this."""
+        self._planner_errors.labels(planner.value).inc(errors)
 
     def show_scale_up(self, plan: ScaleUp) -> None:
         """Set the missing nodes, and the pods that they would serve, by driver."""

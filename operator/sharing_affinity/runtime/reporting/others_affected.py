@@ -24,6 +24,7 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES
 from sharing_affinity.runtime.reporting.driver_conditions import INTERVAL
+from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times, make_condition
 from sharing_affinity.runtime.reporting.views import apply_status
 
@@ -59,9 +60,15 @@ class OthersAffected:
     """``ask`` and ``now`` are the controller's. ``leading`` is asked before each write and in a replay."""
 
     def __init__(
-        self, client: Client, ask: Ask, now: Callable[[], float], leading: Callable[[], bool]
+        self,
+        client: Client,
+        ask: Ask,
+        now: Callable[[], float],
+        leading: Callable[[], bool],
+        metrics: Metrics | None = None,
     ) -> None:
         self._client, self._ask, self._now, self._leading = client, ask, now, leading
+        self._metrics = metrics
         self._due: dict[tuple[str, int], float] = {}
         """When to replay again, by UID and generation."""
 
@@ -83,17 +90,19 @@ class OthersAffected:
     async def show(self, name: str, uid: str, generation: int) -> str:
         """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
         started = self._now()
-        templates = parse_templates(await snapshot.read(self._client, [TEMPLATES]))
-        inventory = await self._ask(Engine.inventory)
+        templates = await snapshot.read(self._client, [TEMPLATES])
 
         def more() -> bool:
             return self._now() < started + LIMIT and self._leading()
 
         try:
-            outlook = await asyncio.to_thread(replay, inventory, templates, {name}, more)
+            inventory = await self._ask(Engine.inventory)
+            outlook = await asyncio.to_thread(replay, inventory, parse_templates(templates), {name}, more)
         except Exception:
             # The fence must not depend on this advice.
             log.exception("replay failed", driver=name)
+            if self._metrics is not None:
+                self._metrics.count_errors(Planner.ADOPTION)
             outlook = Outlook(complete=False)
         ended = self._now()
         self._due[uid, generation] = ended + max(PAUSE, (ended - started) / SHARE)

@@ -13,7 +13,7 @@ import structlog
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine. The pause after it is as long."""
@@ -44,21 +44,24 @@ class Planning:
             await asyncio.sleep(LOOK)
             # A standby plans too, and so knows the samples when it takes over.
             pause, factor, revision = *RARELY, None
-            if controller.obstacles():
-                self.latest = None
-            elif self._has_groups():
-                revision = await controller.ask(Engine.queue_revision)
-                pause, factor = CALMLY if revision == planned and self.latest is not None else EAGERLY
-            if not controller.blind() and controller.now() >= ended + max(pause, spent * factor):
-                try:
-                    self.latest, spent = await self._plan()
-                except Exception:
-                    # Allocation must not depend on this.
-                    log.exception("planning failed")
-                    self.latest, spent = None, 5.0
-                ended, planned = controller.now(), revision
+            try:
+                if controller.obstacles():
+                    self.latest = None
+                elif self._has_groups():
+                    revision = await controller.ask(Engine.queue_revision)
+                    pause, factor = CALMLY if revision == planned and self.latest is not None else EAGERLY
+                if controller.blind() or controller.now() < ended + max(pause, spent * factor):
+                    continue
+                self.latest, spent = await self._plan()
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)
+            except Exception:
+                # Allocation must not depend on this.
+                log.exception("planning failed")
+                self._metrics.count_errors(Planner.SCALE_UP)
+                self.latest, spent = None, 5.0
+                await asyncio.sleep(spent)  # also an error before the plan must not flood the log
+            ended, planned = controller.now(), revision
 
     async def _plan(self) -> tuple[ScaleUp | None, float]:
         """Return a plan and the seconds that the engine needed for it."""

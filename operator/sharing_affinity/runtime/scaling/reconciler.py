@@ -26,7 +26,7 @@ from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
 from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.reporting.events import About, Recorder
-from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times
 from sharing_affinity.runtime.reporting.views import apply_status
 from sharing_affinity.runtime.scaling.group_status import group_status, pause_message, rest_message
@@ -90,13 +90,18 @@ class NodeGroups:
         around, seen = self._around, set[str]()
         while True:
             await asyncio.sleep(ORPHANS)
-            if not around.controller.obstacles():
+            if around.controller.obstacles():
+                continue
+            try:
                 pods = await around.controller.ask(lambda e: e.orphans(around.writes.placeholders.namespace))
-                try:
-                    await around.writes.delete_orphans([pod for pod in pods if pod.meta.uid in seen])
-                except (ApiError, NoAnswerError) as error:
-                    log.warning("placeholders without a group not deleted", problem=str(error))
-                seen = {pod.meta.uid for pod in pods}
+                before, seen = seen, {pod.meta.uid for pod in pods}
+                await around.writes.delete_orphans([pod for pod in pods if pod.meta.uid in before])
+            except (ApiError, NoAnswerError) as error:
+                log.warning("placeholders without a group not deleted", problem=str(error))
+            except Exception:
+                # Allocation must not depend on this.
+                log.exception("sweeping failed")
+                around.metrics.count_errors(Planner.SCALE_UP)
 
     async def _follow(self, name: str, uid: str) -> None:
         around, now = self._around, self._around.controller.now
@@ -114,16 +119,16 @@ class NodeGroups:
             pause = ROUND
             if around.controller.obstacles():
                 continue
-            fleet, seconds = await around.controller.ask(look)
-            if fleet is None or fleet.group.meta.uid != uid or fleet.group.meta.deleting:
-                if group is not None or now() > give_up:
-                    around.metrics.forget_node_group(name)
-                    around.planning.resting.pop(name, None)
-                    return
-                continue
-            if group is None or group.term != around.lead.term:
-                group = _Group(around, around.lead.term)
             try:
+                fleet, seconds = await around.controller.ask(look)
+                if fleet is None or fleet.group.meta.uid != uid or fleet.group.meta.deleting:
+                    if group is not None or now() > give_up:
+                        around.metrics.forget_node_group(name)
+                        around.planning.resting.pop(name, None)
+                        return
+                    continue
+                if group is None or group.term != around.lead.term:
+                    group = _Group(around, around.lead.term)
                 await group.reconcile(fleet)
                 pause = min(max(ROUND, seconds / SHARE), SLOWEST_ROUND)
             except (ApiError, NoAnswerError) as error:
@@ -132,6 +137,7 @@ class NodeGroups:
             except Exception:
                 # Allocation must not depend on this.
                 log.exception("reconciling failed", group=name)
+                around.metrics.count_errors(Planner.SCALE_UP)
                 pause = RETRY
 
 

@@ -27,6 +27,7 @@ def test_all_label_values_exist_from_the_start() -> None:
         ("claim_writes_total", "outcome", [outcome.value for outcome in Outcome]),
         ("releases_total", "outcome", [outcome.value for outcome in Outcome]),
         ("refused_objects_total", "kind", [kind.kind for kind in FEEDS]),
+        ("planner_errors_total", "planner", ["preemption", "scale-up", "adoption"]),
         ("parked_pods", "reason", [reason.value for reason in Reason]),
     ):
         for value in values:

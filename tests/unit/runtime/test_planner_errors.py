@@ -1,0 +1,67 @@
+"""An exception of a planner is counted, and ends no loop."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from harness.background import in_background
+from harness.controllers import Lead, Silent, controller, until
+from harness.node_groups import node_group
+
+from sharing_affinity.driver_handlers import Fences
+from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine.scaling.steering import Steering
+from sharing_affinity.engine.types import Review
+from sharing_affinity.runtime.kube.kinds import TAINT_RULES
+from sharing_affinity.runtime.reporting import others_affected
+from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.scaling import reconciler
+from sharing_affinity.runtime.scaling.planning import Planning
+
+
+def errors(metrics, planner):
+    return metrics.registry.get_sample_value("sharing_affinity_planner_errors_total", {"planner": planner})
+
+
+def test_the_errors_of_a_review_are_counted():
+    metrics = Metrics()
+    metrics.show_review(Review())
+    metrics.show_review(Review(errors=(KeyError("pod"), ValueError("node"))))
+    assert errors(metrics, "preemption") == 2
+
+
+@pytest.mark.parametrize(
+    ("owner", "method"),
+    [
+        (Engine, "queue_revision"),
+        (Engine, "scale_up"),
+        (Metrics, "show_scale_up"),
+        (Engine, "orphans"),
+        (Engine, "fleet"),
+        (Steering, "review"),
+    ],
+)
+async def test_node_groups_try_again(owner, method, monkeypatch):
+    engine, metrics, group, broken = Engine(), Metrics(), node_group(), Mock(side_effect=KeyError("bug"))
+    engine.observe(Applied(group))
+    monkeypatch.setattr(owner, method, broken)
+    tested = controller(engine, lead=Lead(leading=True))
+    writes = AsyncMock(**{"problem.return_value": None, "carry_out.return_value": 0})
+    planning = Planning(tested, metrics, lambda: True)
+    around = reconciler.Surroundings(None, tested, Lead(), planning, writes, Silent(), metrics)
+    groups = reconciler.NodeGroups(around)
+    groups.follow(group["metadata"]["name"], group["metadata"]["uid"])
+    async with in_background(tested.run(), groups.run()):
+        await until(lambda: errors(metrics, "scale-up") == broken.call_count >= 2)
+
+
+@pytest.mark.real_time
+@pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (Engine, "inventory")])
+async def test_a_failed_forecast_does_not_keep_a_driver_from_being_fenced(owner, name, monkeypatch):
+    metrics, tested = Metrics(), controller()
+    monkeypatch.setattr(owner, name, Mock(side_effect=KeyError("bug")))
+    monkeypatch.setattr(others_affected.snapshot, "read", AsyncMock(return_value=[]))
+    client = AsyncMock(**{"request.return_value": {}})
+    fences = Fences(client, tested.ask, tested.now, lambda: True, TAINT_RULES, metrics)
+    async with in_background(tested.run()):
+        assert "did not finish" in await fences.others.show("nic.example.com", "uid", 1)
+    assert errors(metrics, "adoption") == 1
