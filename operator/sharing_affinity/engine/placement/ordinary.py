@@ -80,7 +80,7 @@ def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[tuple[Clai
     coming = state.usage.coming
     for key in sorted(coming if node is None else coming.keys() & state.usage.load(node.name).pods.keys()):
         if (there := state.nodes.get(coming[key])) is not None:
-            pod = state.pods[key]
+            pod = state.usage.load(there.name).pods[key]  # it may only be supposed
             own = (claim for claim in state.open_claims(pod) if not state.ledger.devices_of(claim.meta.uid))
             implied = for_resources(state, pod, there)
             implied = [] if implied and _has_claim(state, pod, there) else implied

@@ -44,7 +44,8 @@ class WhatIf:
         """Count a pod on a node, or on none. Returns the node on which it counted before."""
         usage = self._state.usage
         if (before := usage.placements().get(pod.key, "")) != node:
-            self._undo.append(partial(usage.assign, pod, before))
+            counted = usage.load(before).pods.get(pod.key, pod)  # ``pod`` may be an older view
+            self._undo.append(partial(usage.assign, counted, before))
             usage.assign(pod, node)
         return before
 
@@ -59,7 +60,7 @@ class WhatIf:
     def keep_room(self, moves: Iterable[Move]) -> None:
         """Count replacements on their nodes, as pods that nothing preempts."""
         for (pod, _), node, _ in moves:
-            meta = ObjectMeta(pod.meta.namespace, f"{pod.meta.name}/kept", "", "")
+            meta = ObjectMeta(pod.meta.namespace, f"{pod.meta.name}/kept/{node}", "", "")
             self.count(replace(pod, meta=meta, node_name=node, priority=1 << 31, claims=()), node)
 
     def keep_shares(self, moves: Iterable[Move]) -> None:
