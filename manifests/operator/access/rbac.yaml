@@ -72,7 +72,18 @@ rules:
   # with manifests/components/extended-resources.
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaimtemplates]
-    verbs: [list]
+    verbs: [get, list]
+  # Which pod a controller would make now. Without these, repacking moves nothing, and all else works. List is for a
+  # new leader, which may know a controller only by its UID.
+  - apiGroups: [apps]
+    resources: [deployments, daemonsets]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [replicasets, statefulsets]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [replicationcontrollers]
+    verbs: [get, list]
   # Node groups. The right to create their pause pods comes with manifests/components/autoscaling.
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitynodegroups]
