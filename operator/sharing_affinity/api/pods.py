@@ -29,6 +29,7 @@ from sharing_affinity.api.plans import StoredPlan, read_plan
 from sharing_affinity.api.reader import Fields, Reader, once, shared
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
 from sharing_affinity.api.refusals import Refusal, read_refusal
+from sharing_affinity.api.replicas import NO_REPLICA, Replica, read_replica
 from sharing_affinity.api.resources import Amounts, PodResources, read_resources
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.storage import NO_STORAGE, PodStorage, read_pod_storage
@@ -124,6 +125,8 @@ class Pod:
     """The UID of `owner`."""
     stays: bool = False
     """Whether the pod has opted out of being moved."""
+    replica: Replica = NO_REPLICA
+    """Only for a pod with claims and a controller."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -190,6 +193,7 @@ def parse_pod(raw: object) -> Pod:
         evicted=evicted,
         owner_uid=owner_uid,
         stays=bool(annotations) and any(annotations.get(key, may) != may for key, may in _MAY_MOVE.items()),
+        replica=read_replica(root) if controller and spec.has("resourceClaims") else NO_REPLICA,
     )
 
 
@@ -205,7 +209,7 @@ def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:
 _SHARED: Final = (
     "labels", "requests", "scored_requests", "features", "tolerations", "node_selector", "node_affinity",
     "pod_affinity", "pod_anti_affinity", "spread", "preferences", "owner", "started", "controller",
-    "owner_uid",
+    "owner_uid", "replica",
 )  # fmt: skip
 
 

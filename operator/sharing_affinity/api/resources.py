@@ -66,7 +66,7 @@ def _requests(spec: Reader, status: Reader, unstated: Amounts, version: Kubernet
         (c.text("type"), c.text("reason")) == ("PodResizePending", "Infeasible")
         for c in status.each("conditions")
     )
-    wanted = _NOTHING if infeasible else _sum(_containers(spec, _stated, unstated), _extra(status))
+    wanted = _NOTHING if infeasible else _sum(_containers(spec, stated_requests, unstated), _extra(status))
     overhead = read_amounts(spec.obj("overhead"))
     reported = [_admitted(status), _applied(status)]
     if version >= V1_38:
@@ -100,7 +100,7 @@ def _reported_by_containers(
 
     def admitted(container: Reader) -> Amounts:
         found = _admitted(statuses.get(container.text("name"), _NO_STATUS))
-        return found if found or infeasible else _stated(container)
+        return found if found or infeasible else stated_requests(container)
 
     def applied(container: Reader) -> Amounts:
         return _applied(statuses.get(container.text("name"), _NO_STATUS)) or admitted(container)
@@ -121,7 +121,7 @@ def _containers(spec: Reader, size: Callable[[Reader], Amounts], unstated: Amoun
     return _largest(running, peak)
 
 
-def _stated(container: Reader) -> Amounts:
+def stated_requests(container: Reader) -> Amounts:
     resources = container.obj("resources")
     # Admission sets missing requests to the limits. Files for simulate have not been through admission.
     return _limits(resources) | read_amounts(resources.obj("requests"))
@@ -144,7 +144,9 @@ def _pod_level(spec: Reader) -> Amounts:
     found = _limits(resources)
     if found:
         # For CPU and memory, admission prefers the requests of the containers to the limit of the pod.
-        found |= {n: a for n, a in _containers(spec, _stated, _NOTHING).items() if n in ("cpu", "memory")}
+        found |= {
+            n: a for n, a in _containers(spec, stated_requests, _NOTHING).items() if n in ("cpu", "memory")
+        }
     return found | read_amounts(resources.obj("requests"))
 
 

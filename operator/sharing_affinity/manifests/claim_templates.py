@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Any
 
-from sharing_affinity.api import BadObject, Claim, Pod, names, parse_claim
-from sharing_affinity.api.claim_templates import claim_labels
+from sharing_affinity.api import Claim, Pod, names, parse_claim
+from sharing_affinity.api.claim_templates import TEMPLATE as TEMPLATE
+from sharing_affinity.api.claim_templates import claim_labels, parse_template
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests import naming
 from sharing_affinity.manifests.documents import JSON
-
-TEMPLATE: Final = "ResourceClaimTemplate"
 
 
 def parse(raw: Mapping[str, Any]) -> Claim:
     """A claim, or the claim that a template describes. Raises `BadObject`."""
     root = Reader.document_of(raw, raw["kind"])
-    owner = root.obj("spec") if raw["kind"] == TEMPLATE else root
     metadata = {"namespace": "default", "uid": "-", **root.obj("metadata").data}
-    claim = {"kind": "ResourceClaim", "metadata": metadata, "spec": owner.obj("spec").data}
-    try:
-        return parse_claim(claim)
-    except BadObject as error:
-        raise (owner if error.path.startswith("spec") else root).fail(error.path, error.problem) from None
+    whole = {"kind": raw["kind"], "metadata": metadata, "spec": root.obj("spec").data}
+    return parse_template(whole) if raw["kind"] == TEMPLATE else parse_claim(whole)
 
 
 def checked(raw: Mapping[str, Any]) -> Claim:

@@ -1,0 +1,145 @@
+"""The view of the objects that make pods: Deployments, ReplicaSets, StatefulSets and the like."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final, NamedTuple
+
+from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.meta import ObjectMeta, read_meta
+from sharing_affinity.api.pods import Pod, parse_pod
+from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.replicas import read_replica
+
+VERSIONS: Final = {
+    **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"), "apps/v1"),
+    "ReplicationController": "v1",
+    "Job": "batch/v1",
+}
+TEMPLATE_HASH: Final = "pod-template-hash"
+REVISION_HASH: Final = "controller-revision-hash"
+
+
+class Ref(NamedTuple):
+    kind: str
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}"
+
+
+@dataclass(frozen=True, slots=True)
+class Controller:
+    meta: ObjectMeta
+    kind: str
+    parent: Ref | None
+    """The workload of which a ReplicaSet or ReplicationController is one revision."""
+    replicas: int
+    """The pods that it wants. For a Job or DaemonSet, only whether it would replace an evicted one."""
+    template: Pod
+    digest: str
+    """Equal for a Deployment and its current ReplicaSet."""
+    revision: tuple[str, str] | None
+    """A label that only pods of the present template have."""
+    observed: bool
+    """Whether kube-controller-manager has seen this spec."""
+    min_ready: int
+    min_available: int | None
+    """A Deployment that rolls removes old pods as long as more than this many are available."""
+
+
+def controller_of(pod: Pod) -> Ref | None:
+    kind, _, name = pod.controller.partition("/")
+    return Ref(kind, pod.meta.namespace, name) if kind else None
+
+
+def workload_of(pod: Pod) -> Ref | None:
+    """Name what people have deployed. A Deployment names its ReplicaSets, so no object has to be read."""
+    ref, suffix = controller_of(pod), f"-{pod.labels.get(TEMPLATE_HASH)}"
+    if ref is not None and ref.kind == "ReplicaSet" and ref.name.endswith(suffix):
+        return Ref("Deployment", ref.namespace, ref.name.removesuffix(suffix))
+    return ref
+
+
+def parse_controller(raw: Mapping[str, Any]) -> Controller:
+    """An object of a kind in `VERSIONS`. Raises `BadObject`."""
+    root = Reader.document_of(raw, kind := raw["kind"])
+    meta, metadata, spec = read_meta(root), root.obj("metadata"), root.obj("spec")
+    owners = metadata.each("ownerReferences") if kind in ("ReplicaSet", "ReplicationController") else ()
+    parents = (Ref(o.text("kind"), meta.namespace, o.text("name")) for o in owners if o.flag("controller"))
+    replicas = _retries(root) if kind == "Job" else spec.integer("replicas", 1)
+    strategy, generation = spec.obj("strategy"), metadata.integer("generation")
+    rolls = kind == "Deployment" and strategy.text("type") != "Recreate" and not spec.flag("paused")
+    return Controller(
+        meta=meta,
+        kind=kind,
+        parent=next(parents, None),
+        replicas=0 if meta.deleting else replicas,
+        template=_pod(spec.obj("template"), meta),
+        digest=template_digest(spec.obj("template")),
+        revision=_revision(kind, root),
+        observed=root.obj("status").integer("observedGeneration", generation) >= generation,
+        min_ready=spec.integer("minReadySeconds"),
+        min_available=replicas - rolling_bounds(strategy, replicas)[1] if rolls else None,
+    )
+
+
+def template_digest(template: Reader) -> str:
+    metadata = template.obj("metadata")
+    labels = {key: value for key, value in metadata.text_map("labels").items() if key != TEMPLATE_HASH}
+    content = labels, metadata.obj("annotations").data, template.obj("spec").data
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()
+
+
+def rolling_bounds(strategy: Reader, replicas: int) -> tuple[int, int]:
+    """Read maxSurge and maxUnavailable of a Deployment."""
+    update = strategy.obj("rollingUpdate")
+    surge = read_share(update, "maxSurge", "25%", replicas, round_up=True)
+    return surge, read_share(update, "maxUnavailable", "25%", replicas, round_up=False) or int(not surge)
+
+
+def read_share(update: Reader, key: str, default: int | str, total: int, *, round_up: bool) -> int:
+    """Read a number of pods, or a percentage of ``total``."""
+    value = update.data[key] if update.has(key) else default
+    if isinstance(value, str) and re.fullmatch(r"[0-9]{1,9}%", value):
+        return (int(value[:-1]) * total + (99 if round_up else 0)) // 100
+    if type(value) is not int or value < 0:
+        raise update.fail(key, "must be a number of pods, or a percentage such as 25%")
+    return value
+
+
+def _pod(template: Reader, meta: ObjectMeta) -> Pod:
+    labels = template.obj("metadata").text_map("labels")
+    metadata = {"namespace": meta.namespace, "name": meta.name, "labels": labels}
+    raw = {"metadata": metadata, "spec": template.obj("spec").data}
+    try:
+        return replace(parse_pod(raw), replica=read_replica(Reader.document_of(raw, "Pod")))
+    except BadObject as error:
+        raise template.fail(error.path, error.problem) from None
+
+
+def _retries(job: Reader) -> int:
+    """An eviction counts as a failure of a Job's pod."""
+    spec, failed = job.obj("spec"), job.obj("status").integer("failed")
+    left = spec.integer("backoffLimitPerIndex", spec.integer("backoffLimit", 6) - failed)
+    return int(left > 0 and not spec.flag("suspend"))
+
+
+def _revision(kind: str, root: Reader) -> tuple[str, str] | None:
+    metadata = root.obj("metadata")
+    if kind == "StatefulSet":
+        label, value = REVISION_HASH, root.obj("status").text("updateRevision")
+    elif kind == "DaemonSet":
+        label = "pod-template-generation"
+        value = metadata.obj("annotations").text("deprecated.daemonset.template.generation")
+    elif kind == "Job":
+        label, value = "batch.kubernetes.io/controller-uid", metadata.text("uid")
+    else:
+        label = TEMPLATE_HASH
+        value = root.obj("spec").obj("template").obj("metadata").obj("labels").text(label)
+    return (label, value) if value else None

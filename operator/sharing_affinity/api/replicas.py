@@ -1,0 +1,44 @@
+"""What is read of a pod only to judge it as a replica: against its template, and for its availability."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from sharing_affinity.api.reader import Fields, Reader, once, shared
+from sharing_affinity.api.resources import Amounts, stated_requests
+
+
+class Container(NamedTuple):
+    name: str
+    image: str
+    requests: Amounts
+
+
+class Replica(NamedTuple):
+    containers: tuple[Container, ...] = ()
+    unchanged: bool = False
+    """Whether the spec is known to be as admission left it. A resize changes it, for example."""
+    ready_since: str = ""
+
+
+NO_REPLICA: Final = Replica()
+_LISTS: Final = ("initContainers", "containers")
+_CONTAINER: Final[Fields] = dict.fromkeys(("name", "image", "resources"))
+
+
+def read_replica(pod: Reader) -> Replica:
+    metadata, conditions = pod.obj("metadata"), pod.obj("status").each("conditions")
+    ready = (c for c in conditions if (c.data.get("type"), c.data.get("status")) == ("Ready", "True"))
+    return Replica(
+        _read_containers(pod.obj("spec")),
+        metadata.integer("generation") == 1 + metadata.has("deletionTimestamp"),  # a deletion counts too
+        next((shared(condition.text("lastTransitionTime")) for condition in ready), ""),
+    )
+
+
+def _containers(spec: Reader) -> tuple[Container, ...]:
+    listed = (container for field in _LISTS for container in spec.each(field))
+    return tuple(Container(c.text("name"), str(c.data.get("image")), stated_requests(c)) for c in listed)
+
+
+_read_containers: Final = once(_containers, "spec", only=dict.fromkeys(_LISTS, _CONTAINER))
