@@ -9,12 +9,18 @@ from itertools import islice
 from typing import Final
 
 from sharing_affinity.api import Pod, parse_pod, parse_volume_claim
+from sharing_affinity.api.controllers import (
+    REVISION_HASH,
+    TEMPLATE_HASH,
+    read_share,
+    rolling_bounds,
+    template_digest,
+)
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests import limits, naming
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.workloads.workload import (
-    REVISION,
     Owner,
     Plan,
     Workload,
@@ -23,7 +29,6 @@ from sharing_affinity.manifests.workloads.workload import (
 )
 from sharing_affinity.nodes import fit
 
-_CONTROLLER_REVISION: Final = "controller-revision-hash"
 _COMPLETION_INDEX: Final = "batch.kubernetes.io/job-completion-index"
 _JOB_CONTROLLER: Final = "kubernetes.io/job-controller"
 _JOB_ENDS: Final = ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
@@ -42,16 +47,6 @@ def _active(objects: Iterable[JSON]) -> list[Pod]:
     """The pods that count as replicas, in the order of deletion: those without a node, then the newest."""
     pods = [pod for pod in valid(parse_pod, objects) if not pod.finished and not pod.meta.deleting]
     return sorted(pods, key=lambda pod: (not pod.node_name, pod.meta.created, pod.meta.name), reverse=True)
-
-
-def _share(update: Reader, key: str, default: int | str, total: int, *, round_up: bool) -> int:
-    """Read a number of pods, or a percentage of ``total``."""
-    value = update.data[key] if update.has(key) else default
-    if isinstance(value, str) and re.fullmatch(r"[0-9]{1,9}%", value):
-        return (int(value[:-1]) * total + (99 if round_up else 0)) // 100
-    if type(value) is not int or value < 0:
-        raise update.fail(key, "must be a number of pods, or a percentage such as 25%")
-    return value
 
 
 def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: list[Pod]) -> Plan:
@@ -77,7 +72,7 @@ def _deployment(workload: Workload) -> Plan:
         for raw in workload.owned("ReplicaSet")
     }
     objects = [raw for owner in sets for raw in workload.owned(owner=owner)]
-    objects += workload.owned() + workload.adopted(REVISION)
+    objects += workload.owned() + workload.adopted(TEMPLATE_HASH)
     pods, paused = _active(objects), workload.spec.flag("paused")
     same = next((owner for owner, raw in sets.items() if _has_template(raw, workload)), None)
     old = [
@@ -92,29 +87,35 @@ def _deployment(workload: Workload) -> Plan:
         newest = max(current, key=lambda pod: pod.meta.created).meta.name
         same = next(controller_of(raw) for raw in objects if raw["metadata"]["name"] == newest)
     owner = same or Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
-    plan = _replicas(workload, owner, {REVISION: owner.name.rpartition("-")[2]}, current)
+    labels = {TEMPLATE_HASH: owner.name.rpartition("-")[2]}
+    plan = _replicas(workload, owner, labels, current)
+    if not paused and (owner not in sets or _has_template(sets[owner], workload)):
+        # Pods of a ReplicaSet that the input lacks may be of any revision.
+        plan.controllers = [_current_set(workload, owner, labels if owner in sets or not same else {})]
     if paused and not sets and not pods:
         workload.note("spec.paused", "a new Deployment makes no pods while it is paused")
         return replace(plan, count=0, new=())
     strategy = workload.spec.obj("strategy")
     if strategy.text("type") == "Recreate":
         return replace(plan, surplus=plan.surplus + old)
-    update = strategy.obj("rollingUpdate")
-    surge = _share(update, "maxSurge", "25%", plan.wanted, round_up=True)
-    unavailable = _share(update, "maxUnavailable", "25%", plan.wanted, round_up=False)
-    return replace(plan, old=old, surge=surge, unavailable=unavailable or int(not surge))
+    surge, unavailable = rolling_bounds(strategy, plan.wanted)
+    return replace(plan, old=old, surge=surge, unavailable=unavailable)
+
+
+def _current_set(workload: Workload, owner: Owner, labels: dict[str, str]) -> JSON:
+    parent = {**workload.as_owner._asdict(), "controller": True}
+    metadata = {"namespace": workload.namespace, "name": owner.name, "uid": owner.uid}
+    of_pods = {**workload.template.obj("metadata").data, "labels": workload.labels | labels}
+    return {
+        "kind": "ReplicaSet",
+        "metadata": {**metadata, "ownerReferences": [parent]},
+        "spec": {"replicas": workload.replicas, "template": {**workload.template.data, "metadata": of_pods}},
+    }
 
 
 def _has_template(replica_set: JSON, workload: Workload) -> bool:
     template = Reader.document_of(replica_set, "ReplicaSet").obj("spec").obj("template")
-    labels = {
-        key: value for key, value in template.obj("metadata").text_map("labels").items() if key != REVISION
-    }
-    return (labels, template.obj("metadata").data.get("annotations"), template.data.get("spec")) == (
-        workload.labels,
-        workload.template.obj("metadata").data.get("annotations"),
-        workload.template.data["spec"],
-    )
+    return template_digest(template) == template_digest(workload.template)
 
 
 def _stateful_set(workload: Workload) -> Plan:
@@ -134,7 +135,14 @@ def _stateful_set(workload: Workload) -> Plan:
     free = (n for n in ordinals if n not in pods and not workload.is_taken(f"{workload.name}-{n}"))
     missing = list(islice(free, limits.PODS + 1))
     claims = [_volume_claim(template) for template in workload.spec.each("volumeClaimTemplates")]
-    made = (one for turn, n in enumerate(missing + replaced) for one in _member(workload, claims, n, turn))
+    is_new = workload.is_revised or not pods
+    stored = "" if is_new else workload.root.obj("status").text("updateRevision")
+    revision = stored or f"{workload.name}-{workload.revision}"
+    made = (
+        one
+        for turn, n in enumerate(missing + replaced)
+        for one in _member(workload, revision, claims, n, turn)
+    )
     scaled = workload.is_applied or workload.is_rescaled
     return Plan(
         workload.document,
@@ -143,7 +151,8 @@ def _stateful_set(workload: Workload) -> Plan:
         made,
         surplus=[pod for ordinal, pod in pods.items() if ordinal not in ordinals and scaled],
         old=[pods[ordinal] for ordinal in replaced],
-        unavailable=max(_share(update, "maxUnavailable", 1, wanted, round_up=False), 1),
+        unavailable=max(read_share(update, "maxUnavailable", 1, wanted, round_up=False), 1),
+        controllers=[{**workload.document.raw, "status": {"updateRevision": revision}}] if is_new else (),
     )
 
 
@@ -157,7 +166,9 @@ def _volume_claim(template: Reader) -> JSON:
     return claim
 
 
-def _member(workload: Workload, claims: list[JSON], ordinal: int, turn: int) -> Iterator[Document]:
+def _member(
+    workload: Workload, revision: str, claims: list[JSON], ordinal: int, turn: int
+) -> Iterator[Document]:
     """The volume claims of an ordinal, and its pod."""
     name = f"{workload.name}-{ordinal}"
     volumes = {}
@@ -168,7 +179,7 @@ def _member(workload: Workload, claims: list[JSON], ordinal: int, turn: int) -> 
         volumes[volume] = {"name": volume, "persistentVolumeClaim": {"claimName": metadata["name"]}}
     others = [one for one in workload.pod_spec.get("volumes") or () if str(one.get("name")) not in volumes]
     labels = {
-        _CONTROLLER_REVISION: f"{workload.name}-{workload.revision}",
+        REVISION_HASH: revision,
         "statefulset.kubernetes.io/pod-name": name,
         "apps.kubernetes.io/pod-index": str(ordinal),
     }
@@ -209,10 +220,10 @@ def _daemon_set(workload: Workload) -> Plan:
         pinned = {**(affinity.get("nodeAffinity") or {}), _REQUIRED: {"nodeSelectorTerms": terms}}
         spec = {"tolerations": tolerations, "affinity": {**affinity, "nodeAffinity": pinned}}
         name = workload.generated_name(f"{workload.name}-", node)
-        return workload.pod(name, {_CONTROLLER_REVISION: workload.revision}, spec)
+        return workload.pod(name, {REVISION_HASH: workload.revision}, spec)
 
     update = strategy.obj("rollingUpdate")
-    surge = _share(update, "maxSurge", 0, len(wanted), round_up=True)
+    surge = read_share(update, "maxSurge", 0, len(wanted), round_up=True)
     return Plan(
         workload.document,
         len(wanted),
@@ -221,7 +232,9 @@ def _daemon_set(workload: Workload) -> Plan:
         surplus if workload.is_applied else [],
         old=[pods[node] for node in replaced],
         surge=surge,
-        unavailable=0 if surge else max(_share(update, "maxUnavailable", 1, len(wanted), round_up=True), 1),
+        unavailable=0
+        if surge
+        else max(read_share(update, "maxUnavailable", 1, len(wanted), round_up=True), 1),
     )
 
 

@@ -18,7 +18,6 @@ from sharing_affinity.manifests.inventory import Identity, Inventory, identity_o
 from sharing_affinity.manifests.new_pods import PodDefaults, note_misspelt
 from sharing_affinity.manifests.workloads.autoscalers import TARGET, Autoscaler
 
-REVISION = "pod-template-hash"
 _FIELDS = (
     "completionMode", "completions", "ordinals", "parallelism", "replicas", "selector", "strategy", "suspend",
     "template", "updateStrategy", "volumeClaimTemplates",
@@ -41,6 +40,8 @@ class Plan:
     old: list[Pod] = field(default_factory=list)
     surge: int = 0
     unavailable: int = 0
+    controllers: Sequence[JSON] = ()
+    """The controllers that these steps create, or whose status they change."""
 
 
 class Owner(NamedTuple):
@@ -178,10 +179,15 @@ class Workload:
             orphans[:] = [raw for raw in orphans if id(raw) not in gone]
         return taken
 
+    @property
+    def is_revised(self) -> bool:
+        """Whether the manifest changes the template of a stored workload."""
+        return bool(self.stored and (self.stored.get("spec") or {}).get("template") != self.template.data)
+
     def is_outdated(self, pod: Pod) -> bool:
         """Whether a pod is of an earlier template. Without the stored workload, only its claims show this."""
         if self.stored is not None:
-            return bool((self.stored.get("spec") or {}).get("template") != self.template.data)
+            return self.is_revised
         return self.is_applied and not _claims(self.sample) <= _claims(pod)
 
     def count(self, key: str, part: Reader | None = None, default: int = 1) -> int:
@@ -234,7 +240,9 @@ class Workload:
             "namespace": self.namespace,
             "uid": naming.uid(f"{self.uid}/{self.revision}/{name}"),
             "creationTimestamp": format_time(self.surroundings.now + turn),
+            "generation": 1,
             "labels": {**self.labels, **labels},
+            "annotations": self.template.obj("metadata").obj("annotations").data,
             "ownerReferences": [
                 {"apiVersion": kinds.VERSIONS[owner.kind], **owner._asdict(), "controller": True}
             ],
