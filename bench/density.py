@@ -25,11 +25,11 @@ from statistics import mean
 from typing import Any, NamedTuple
 
 from harness import objects
-from harness.apps import template
+from harness.apps import template, workload
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.reader import format_time
-from sharing_affinity.engine import Options, Placed, PodKey
+from sharing_affinity.engine import Applied, Options, Placed, PodKey
 from sharing_affinity.inspection import controller_manager, offline, repacking
 from sharing_affinity.manifests.documents import Document
 from sharing_affinity.nodes.domains import ZONE
@@ -76,22 +76,28 @@ class Cluster:
 
     def scale(self, service: int, replicas: int) -> None:
         simulation, pods = self._simulation, self._pods[service]
+        app = f"s{service}"
+        controller = workload("ReplicaSet", app, app, {"containers": [{"name": "main"}]}, replicas=replicas)
+        controller["metadata"] = objects.meta(app, _namespace(service), app)
+        simulation.engine.observe(Applied(controller), simulation.now)
         crowds = Counter(map(self._node, pods))
         pods.sort(key=lambda key: (not self._node(key), crowds[self._node(key)]))
         while len(pods) > replicas:
             controller_manager.delete(simulation, simulation.every_pod[pods.pop()])
         while len(pods) < replicas:
             simulation.now += 0.1
-            name, entry = f"s{service}-{next(self._serial):05}", {"name": "nic"}
-            entry["resourceClaimTemplateName"] = f"s{service}"
+            made, name = controller["spec"]["template"], f"{app}-{next(self._serial):05}"
             raw = objects.pod(
-                name,
-                namespace=_namespace(service),
-                created=format_time(simulation.now),
-                resourceClaims=[entry],
+                name, namespace=_namespace(service), created=format_time(simulation.now), **made["spec"]
             )
-            owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": f"s{service}", "controller": True}
-            raw["metadata"]["ownerReferences"] = [owner]
+            owner = {
+                "apiVersion": "apps/v1",
+                "kind": "ReplicaSet",
+                "name": app,
+                "uid": app,
+                "controller": True,
+            }
+            raw["metadata"] |= {**made["metadata"], "ownerReferences": [owner]}
             pod = controller_manager.admit(simulation, parse_pod(raw), {})
             simulation.engine.take("Pod", pod, simulation.now)
             pods.append(pod.key)

@@ -158,7 +158,7 @@ def test_plans_of_waiting_pods():
     )
     devices, victims = ((DRIVER, "rack/node-a", "eth1"),), ("0b0e5a1c-6f1d-4d5e-9a51-3f2f6f0c7a11",)
     assert [parse_pod(pod).plan for pod in pods] == [
-        (1798221600.0, "node-a", devices, victims, False, ()),
-        (1798221600.0, "node-a", devices, (), True, ()),
-        (1798221600.0, "", (), (), True, ()),
+        (1798221600.0, "node-a", devices, victims, False, (), ()),
+        (1798221600.0, "node-a", devices, (), True, (), ()),
+        (1798221600.0, "", (), (), True, (), ()),
     ]

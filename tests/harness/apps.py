@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
+
 
 def template(name, spec):
     """A ResourceClaimTemplate for the spec of a claim."""
@@ -25,6 +27,17 @@ def workload(kind, name, claim_template, pod=None, **spec):
         "metadata": {"name": name},
         "spec": {**selector, "template": {"metadata": {"labels": {"app": name}}, "spec": pod_spec}, **spec},
     }
+
+
+def makers_of(pod, claim, replicas=1):
+    """Turn a pod into a replica. Returns its controller, and the template of its claim."""
+    (owner,), namespace = pod["metadata"]["ownerReferences"], pod["metadata"]["namespace"]
+    pod["spec"]["resourceClaims"] = [{"name": "nic", "resourceClaimTemplateName": owner["name"]}]
+    pod["status"]["resourceClaimStatuses"] = [{"name": "nic", "resourceClaimName": claim["metadata"]["name"]}]
+    spec = {field: value for field, value in pod["spec"].items() if field != "nodeName"}
+    made = workload(owner["kind"], owner["name"], "", spec, replicas=replicas), template("", claim["spec"])
+    metadata = {"namespace": namespace, "name": owner["name"], "uid": owner["uid"]}
+    return [{**deepcopy(raw), "metadata": dict(metadata)} for raw in made]
 
 
 def autoscaler(kind, name, minimum, maximum, version="apps/v1"):

@@ -1,6 +1,7 @@
 """Pods that hold devices, and the metrics about them."""
 
 from harness import objects as o
+from harness.apps import makers_of
 
 
 def holder(name, subnet, place="node-a/eth1", slots="1", *, controller=True, request=None, **spec):
@@ -16,7 +17,7 @@ def holder(name, subnet, place="node-a/eth1", slots="1", *, controller=True, req
     claim = o.claim(name, subnet, requests=requests, ownerReferences=[owner])
     claim = o.allocated(claim, device, pool=pool, slots=slots)
     claim["status"]["reservedFor"] = [{"resource": "pods", "name": name, "uid": uid}]
-    return [claim, pod]
+    return [claim, pod, *(makers_of(pod, claim) if controller else ())]
 
 
 def samples(metrics, name):

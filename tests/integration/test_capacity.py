@@ -19,6 +19,7 @@ from e2e.options import Options
 pytestmark = pytest.mark.integration
 
 KINDS = "nodes,deviceclasses,resourceslices,sharingaffinityslices,resourceclaims,pods"
+KINDS += ",replicasets,resourceclaimtemplates"
 
 
 @pytest.fixture(scope="module")

@@ -9,6 +9,8 @@ evicted pods for this one, and no evictions are under way. A condition without d
 
 A plan that repacks also has ``"replicas":{"UID":3}``: the controllers of its victims, each with the number of
 its pods. A version without repacking takes it for a plan that evicts, and ends it unless it would evict too.
+``"together":["UID"]`` are the controllers whose pods were all on one node, and need not end up on two.
+With ``evicted``, such a plan has failed, and keeps its devices for a replacement. Version 0.2.0 ends it.
 """
 
 from __future__ import annotations
@@ -30,6 +32,11 @@ class StoredPlan(NamedTuple):
     victims: tuple[str, ...] = ()
     evicted: bool = False
     replicas: tuple[tuple[str, int], ...] = ()
+    together: tuple[str, ...] = ()
+
+    @property
+    def has_failed(self) -> bool:
+        return self.evicted and bool(self.replicas)
 
 
 def read_plan(condition: Reader) -> StoredPlan:
@@ -47,7 +54,8 @@ def _decode(since: float, content: Reader) -> StoredPlan:
     devices = tuple((str(a), str(b), str(c)) for a, b, c in content.data.get("devices") or ())
     victims, counts = content.texts("victims"), content.obj("replicas")
     replicas = tuple(sorted((uid, counts.integer(uid)) for uid in counts.data)) if victims else ()
-    return StoredPlan(since, content.text("node"), devices, victims, content.flag("evicted"), replicas)
+    node, evicted = content.text("node"), content.flag("evicted")
+    return StoredPlan(since, node, devices, victims, evicted, replicas, content.texts("together"))
 
 
 def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
@@ -56,13 +64,15 @@ def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
     if plan is not None:
         content = {"version": _VERSION, **plan._asdict()}
         del content["since"], content["replicas"]
+        if not plan.together:
+            del content["together"]
         reason = PlanReason.EVICTING if plan.victims else PlanReason.CLOSING
         if plan.replicas:
             content["replicas"], reason = dict(plan.replicas), PlanReason.REPACKING
         condition = {
             "type": PREEMPTION,
             "status": "True" if plan.devices else "False",
-            "reason": reason if plan.devices else PlanReason.EVICTED,
+            "reason": reason if plan.devices and not plan.has_failed else PlanReason.EVICTED,
             "message": json.dumps(content, separators=(",", ":")),
             "lastTransitionTime": format_time(plan.since),
         }

@@ -39,6 +39,8 @@ _MEANS: Final = {
     "PodGroup": "the rules of pod groups are not considered",
     "Event": "it is not known whether a quota or a policy refuses the claims of templates",
 }
+STAYING: Final = "their pods are taken to stay on their devices"
+"""What it means if workloads or their templates cannot be read."""
 
 
 def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
@@ -76,7 +78,7 @@ def require(sight: Sight, kinds: Iterable[Kind]) -> None:
 def as_json(sight: Sight) -> list[dict[str, Any]]:
     """The part ``unseen`` of a command's output. ``namespace`` is set if only one namespace could be read."""
     return [
-        {"kind": kind.kind, "namespace": kind.within or None, "means": _MEANS[kind.kind]}
+        {"kind": kind.kind, "namespace": kind.within or None, "means": _MEANS.get(kind.kind, STAYING)}
         for kind in sight.unseen
     ]
 
@@ -86,4 +88,5 @@ def warn(unseen: Iterable[Mapping[str, Any]]) -> None:
     for entry in unseen:
         where = f" outside of namespace {entry['namespace']}" if entry["namespace"] else ""
         plural = re.sub("ys$", "ies", re.sub("ss$", "ses", f"{entry['kind']}s"))
-        print(f"warning: cannot list {plural}{where}: {entry['means']}", file=sys.stderr)
+        verb = "list" if entry["kind"] in _MEANS else "get"
+        print(f"warning: cannot {verb} {plural}{where}: {entry['means']}", file=sys.stderr)

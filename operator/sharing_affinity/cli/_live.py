@@ -11,7 +11,7 @@ from sharing_affinity.api import parse_pod
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.inspection import kueue, leadership, offline
+from sharing_affinity.inspection import kueue, leadership, offline, workloads
 from sharing_affinity.inspection.offline import Simulation
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -39,12 +39,14 @@ async def load(
     simulation = of_objects([*sight.objects, *nodes], options_of(args, learnt), client.server_time)
     simulation.outage = leadership.outage(leader)
     simulation.repacked = leader.repacked if leader and leader.options and leader.options.repack else None
+    sight = replace(sight, unseen=(*sight.unseen, *await workloads.read(client, simulation)))
     return namespace, simulation, _access.as_json(sight)
 
 
 def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> Simulation:
     """Build the state. An object that the engine does not understand is left out, as in the operator."""
     engine = Engine(options)
+    engine.workloads.objects.on_demand = True
     simulation = Simulation(engine, {}, {}, {}, now=now)
     for raw in objects:
         problem = engine.observe(Applied(raw), now).problem

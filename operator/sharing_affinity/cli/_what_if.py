@@ -8,18 +8,20 @@ from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import quote
 
-from sharing_affinity.api import parse_class
+from sharing_affinity.api import parse_class, parse_pod
 from sharing_affinity.api.unseen import marker
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.workloads.reader import lineage_of
 from sharing_affinity.inspection import leadership, offline
 from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
+from sharing_affinity.manifests.inventory import identity_of
 from sharing_affinity.manifests.kinds import VERSIONS, WORKLOADS
 from sharing_affinity.manifests.workloads import autoscalers
 from sharing_affinity.manifests.workloads.workload import valid
-from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.runtime.kube import kinds, snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import Kind
@@ -78,6 +80,8 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         if objects is None:
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
+    if options.repack:
+        stored += await _controllers(client, stored)
     unlisted = {kind.kind for kind in unseen}
     simulation = offline.build(documents, options, namespace, stored, client.server_time, unlisted)
     warn(simulation.warnings)
@@ -86,6 +90,15 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     if outage := leadership.outage(leader):
         warn([outage.sentence])
     return simulation
+
+
+async def _controllers(client: Client, stored: Sequence[JSON]) -> list[JSON]:
+    """The further workloads that repacking may move. New pods can make any device worth emptying."""
+    pods = valid(parse_pod, (r for r in stored if r["kind"] == "Pod" and r["spec"].get("resourceClaims")))
+    refs = {ref for pod in pods if pod.owner_uid for ref in lineage_of(pod) or ()}
+    answers = await workloads.read(client, refs.difference(map(identity_of, stored)))
+    warn(f"cannot get {kind.resource}: {_access.STAYING}" for kind in workloads.unread(answers))
+    return list(answers.found.values())
 
 
 def _converts(objects: Sequence[JSON]) -> bool:

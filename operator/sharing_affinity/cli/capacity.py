@@ -73,14 +73,15 @@ def run(args: argparse.Namespace) -> int:
 def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     """The state after all pods of the files are placed that fit."""
     from sharing_affinity.cli import simulate
-    from sharing_affinity.inspection import capacity, controller_manager, foresight, offline
+    from sharing_affinity.inspection import capacity, controller_manager, foresight, offline, workloads
     from sharing_affinity.manifests.documents import warn
 
     simulation = simulate.load_files(args, simulate.options_of(args))
     foresight.check_stored(simulation)
     engine = offline.run(simulation).engine
-    warn(controller_manager.stalled(simulation))
-    return {**capacity.report(simulation, engine.device_uses(engine.affinity_pools())), "unseen": []}
+    report = capacity.report(simulation, engine.device_uses(engine.affinity_pools()))
+    warn((*controller_manager.stalled(simulation), *workloads.missing(simulation)))
+    return {**report, "unseen": []}
 
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:

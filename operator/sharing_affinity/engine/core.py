@@ -57,6 +57,7 @@ from sharing_affinity.engine.types import (
     SliceStatus,
     Unplaced,
 )
+from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.extraction import RequestKeys
 from sharing_affinity.pools import Pool
 
@@ -96,6 +97,11 @@ class Engine:
     def extractions(self) -> ExtractionQueue:
         """The extraction stage."""
         return self._state.extractions
+
+    @property
+    def workloads(self) -> Workloads:
+        """What the controllers of pods would do."""
+        return self._state.workloads()
 
     def observe(self, event: Event, now: float = 0.0) -> Changes:
         """Apply an event. An invalid object is refused alone and reported in the changes; nothing is raised.
@@ -204,9 +210,7 @@ class Engine:
 
     def review_plans(self, now: float) -> Review:
         """End the plans that have failed, and find the requests that the others need."""
-        review, changes = self._supervisor.review(now)
-        self._note(changes)
-        return review
+        return self._supervisor.review(now)
 
     def expects_plans(self) -> bool:
         """Whether :meth:`plan` and :meth:`review_plans` have to be called soon, also if nothing changes."""

@@ -61,7 +61,7 @@ class SchedulingCycle:
         like = likeness(state, key)
         if state.plans.enabled:  # closed devices are open to replacements, and a rest is one pod's own
             pod = state.pods[key]
-            apart = pod.meta.uid in state.plans.evicted or state.plans.moves.places_of(pod) is not None
+            apart = pod.meta.uid in state.plans.evicted or state.plans.moves.place_of(pod) is not None
             like = _Kin(like, service_of(pod), key if apart else None)
         standing = state.pending.standing(like)
         if standing is not None and standing.answer is not None and key not in state.plans.by_pod:

@@ -17,13 +17,14 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Abort
+from sharing_affinity.api import Pod
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.engine.evaluations import Evaluations, at_once, until_ready
 from sharing_affinity.engine.placement.node_choice import best_fitting
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.preemption.repacker import Repacker
-from sharing_affinity.engine.relocation import Lock, Relocation, loose_locks, replaced_pods
+from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state import moves as planned
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -87,11 +88,14 @@ class DrainSearch:
         self._evaluations.run(1000)
 
     def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
-        """The pods of a device. There are none if ``drain`` would need ``--force``, or could not end."""
+        """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
         if self._repacker is not None:
             return self._repacker.movers(lock, device)
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
-        movers = replaced_pods(self._state, device.id) or []
+        pods = [*map(self._state.workloads().replacement, evictable_pods(self._state, device.id))]
+        movers = [mover_of(self._state, pod) for pod in pods if isinstance(pod, Pod)]
+        if len(movers) < len(pods):
+            return []
         requests = (request for _, claims in movers for claim in claims for request in claim.requests)
         specs = (spec for request in requests for _, spec in request.alternatives())
         return [] if any(t.tolerates(CORDON) for spec in specs for t in spec.tolerations) else movers
@@ -106,7 +110,8 @@ class DrainSearch:
                 {*self._emptied, device.id},
             )
             if self._repacker is not None:
-                moves = self._repacker.move(relocation, closed, movers, device.node)
+                together = self._repacker.together(movers)
+                moves = self._repacker.move(relocation, closed, movers, device.node, together)
             else:
                 moves = self._drain(relocation, device, closed, movers)
             if moves:

@@ -1,6 +1,7 @@
 """Plays pods off their devices, for drains and for repacking.
 
-A pod stands for its own replacement: it leaves with the claims that it owns, and is placed again.
+Only a pod whose replacement would be alike is played (`Workloads.replacement`). It leaves with the claims
+that it owns, and is placed again.
 """
 
 from __future__ import annotations
@@ -36,8 +37,12 @@ def loose_locks(state: ClusterState) -> list[Lock]:
     held = {device: (device[0], state.ledger.occupancy(device).keys) for device in state.ledger.devices()}
     counts = Counter(held.values())
     pools = sorted({device[:2] for device, lock in held.items() if counts[lock] > 1})
+    return loose_among(device_uses(state, pools))
+
+
+def loose_among(uses: Iterable[DeviceUse]) -> list[Lock]:
     found = []
-    for devices in by_lock(device_uses(state, pools)).values():
+    for devices in by_lock(uses).values():
         if len(shared := [device for device in devices if not device.occupancy.dedicated]) < 2:
             continue
         sums = tally(shared)
@@ -49,19 +54,19 @@ def loose_locks(state: ClusterState) -> list[Lock]:
     return found
 
 
-def replaced_pods(state: ClusterState, device: DeviceId) -> list[Mover] | None:
-    """The live pods of a device, as the queue would take them. None: one of them cannot be evicted, would not
-    be replaced, or would not release its claim."""
+def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
+    """The live pods of a device, as the queue would take them. None of them if one cannot be evicted, has no
+    controller, or would not release its claim."""
     pods = {}
     for hold in state.ledger.occupancy(device).holds:
         claim = state.claims.get((hold.namespace, hold.claim))
         if claim is None or not claim.owner_pod or claim.key not in state.pods_of_claim:
-            return None
+            return []
         for pod in state.live_pods(claim):
-            if not pod.controller or pod.group or len(state.surroundings.budgets.guarding(pod)) > 1:
-                return None
+            if not pod.controller or len(state.surroundings.budgets.guarding(pod)) > 1:
+                return []
             pods[pod.key] = pod
-    return [mover_of(state, pod) for pod in sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))]
+    return sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))
 
 
 def mover_of(state: ClusterState, pod: Pod) -> Mover:

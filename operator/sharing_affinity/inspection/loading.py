@@ -100,6 +100,7 @@ class _Loader:
         plans = workloads.plans(inventory, self._defaults)
         if inventory.problems:
             raise InputError(dict.fromkeys(inventory.problems))
+        self._show_workloads(plans)
         made = [document for plan in plans for document in self._start(plan)]
         # Of two volume claims with one name, the later one counts.
         implied = volumes.implied([*made, *inventory.objects.values()], inventory.is_cluster)
@@ -118,6 +119,18 @@ class _Loader:
         extract_all(self._engine)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         return simulation
+
+    def _show_workloads(self, plans: list[workloads.Plan]) -> None:
+        """Give the engine the workloads as their controllers leave them. No pod waits to become available."""
+        inventory = self._inventory
+        found = {key: one.raw for key, one in inventory.objects.items() if key[0] in kinds.WORKLOADS}
+        found |= {identity_of(raw): raw for plan in plans for raw in plan.controllers}
+        wanted = {identity_of(plan.workload.raw): {"replicas": plan.wanted} for plan in plans}
+        for key, raw in found.items():
+            spec = {**(raw.get("spec") or {}), **wanted.get(key, {}), "minReadySeconds": 0}
+            # A manifest has no UID, so the pods of a dump belong to it by name.
+            uid = {"uid": ""} if key in inventory.changed and not inventory.changed[key] else {}
+            self._engine.observe(Applied({**raw, "metadata": raw["metadata"] | uid, "spec": spec}), EPOCH)
 
     def _prepare_preemption(self, now: float) -> None:
         if makes_plans(self._engine.options):
@@ -155,6 +168,7 @@ class _Loader:
         elif kind == TEMPLATE:
             unknown = [f"spec.{path}" for path in claim_templates.checked(raw).unsupported]
             simulation.templates[key] = raw
+            self._engine.observe(Applied(raw), EPOCH)
         elif kind == names.NODE_GROUP_KIND and document.origin and not self._fits_schema(document):
             return
         elif kind not in _NOT_FOR_THE_ENGINE:

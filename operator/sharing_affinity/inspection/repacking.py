@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from sharing_affinity.api import Pod, names
-from sharing_affinity.engine import Applied, Placed, PodKey
+from sharing_affinity.api import Pod
+from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.types import Evict, StorePlan
+from sharing_affinity.engine.workloads.reader import lineage_of
 from sharing_affinity.inspection import controller_manager
 from sharing_affinity.inspection.preemption import pod_fields
-from sharing_affinity.inspection.simulation import JSON, Simulation
+from sharing_affinity.inspection.simulation import Simulation
 from sharing_affinity.manifests import naming
 
 
@@ -40,12 +41,9 @@ def _end_victims(simulation: Simulation) -> None:
     """Finish the moves that are under way in the input."""
     pods = simulation.every_pod
     for plan in (plan for plan in simulation.engine.plans() if plan.repacks):
-        had = dict(stored.replicas) if (stored := pods[plan.pod].plan) else {}
         for victim in (pods[key] for key in plan.victims if pods[key].meta.deleting):
-            alive = sum(
-                p.owner_uid == victim.owner_uid and not (p.meta.deleting or p.finished) for p in pods.values()
-            )
-            if alive < had.get(victim.owner_uid, 0):
+            replicas = (lineage := lineage_of(victim)) and simulation.engine.workloads.replicas(lineage, 0)
+            if replicas and len(replicas.live) < replicas.wanted:
                 _move(simulation, victim, plan.pod)
             else:
                 controller_manager.delete(simulation, victim)
@@ -88,34 +86,15 @@ def _review(simulation: Simulation) -> bool:
 
 
 def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
-    uid = naming.uid(f"{pod.meta.uid}/replacement")
-    claims = [simulation.claims[pod.key[0], entry.claim] for entry in pod.claims if entry.claim]
+    new = simulation.engine.workloads.successor(pod)
     _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
     controller_manager.delete(simulation, pod)
-    for raw in claims:
-        if (key := (pod.key[0], raw["metadata"]["name"])) not in simulation.claims:
-            simulation.claims[key] = _renewed(raw, uid)
-            simulation.engine.observe(Applied(simulation.claims[key]), simulation.now)
-    meta = replace(pod.meta, uid=uid, deleting=False)
+    meta = replace(pod.meta, uid=naming.uid(f"{pod.meta.uid}/replacement"), deleting=False)
     new = replace(
-        pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
+        new, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
     )
-    new = replace(new, storage=pod.storage._replace(ephemeral=()))  # it gets new ones
-    simulation.add(new)
-    simulation.engine.take("Pod", new, simulation.now)
+    claims = tuple(replace(entry, claim="") if entry.generated else entry for entry in new.claims)
+    new = replace(new, claims=claims, storage=new.storage._replace(ephemeral=()))  # it gets new ones
+    simulation.engine.take("Pod", controller_manager.admit(simulation, new, {}), simulation.now)
     nodes = {"oldNode": pod.node_name, "newNode": None}
     simulation.moves.append({**pod_fields(pod.key), **nodes, "for": pod_fields(waiter)})
-
-
-def _renewed(claim: JSON, owner: str) -> JSON:
-    """The claim as the template would give it to the pod with this UID."""
-    metadata = claim["metadata"]
-    annotations = {
-        k: v for k, v in (metadata.get("annotations") or {}).items() if k != names.RECORD_ANNOTATION
-    }
-    fresh = {
-        "uid": naming.uid(f"{owner}/{metadata['name']}"),
-        "ownerReferences": [{**reference, "uid": owner} for reference in metadata["ownerReferences"]],
-        "annotations": annotations,
-    }
-    return {**claim, "metadata": metadata | fresh, "status": {}}

@@ -107,6 +107,7 @@ class _Result:
     releases: tuple[Release, ...] = ()
     follow_ups: tuple[FollowUp, ...] = ()
     review: Review | None = None
+    wants_workloads: bool = False
     notices: tuple[Notice, ...] = ()
     withdrawn: tuple[str, ...] = ()
     changes: Changes = field(default_factory=Changes)
@@ -160,6 +161,8 @@ class Controller:
         self._releases, self._follow_ups = Budget(clock), Budget(clock)
         """When to search for each. Only the engine's thread uses them."""
         self._plan_turns = PlanTurns(clock)
+        self.wants_workloads = asyncio.Event()
+        """Set while plans wait for controllers or templates to be read."""
         self.reporting = Reporting(recorder, conditions, views, metrics, clock=clock, new_uuid=new_uuid)
         self.lost_writes = LostWrites(writer, self.ask, self._may_decide, clock)
         self.writes = ClaimWrites(
@@ -372,6 +375,7 @@ class Controller:
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
             result.review = self._plan_turns.take(engine, now)
+            result.wants_workloads = engine.options.repack and bool(engine.workloads.objects.wanted)
             result.remaining = engine.extract(0)
         if orders.shown is not None:
             result.shown = orders.shown.look_up(engine, self._clock() + SLICE)
@@ -409,6 +413,7 @@ class Controller:
             else:
                 answer.set_result(value)
         self._remaining, self._next_at = result.remaining, result.next_at
+        (self.wants_workloads.set if result.wants_workloads else self.wants_workloads.clear)()
         self._metrics.extractor_evaluations.inc(result.evaluations)
         for seconds in result.durations:
             self._metrics.decision_seconds.observe(seconds)

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from dataclasses import replace
+from functools import partial
+from typing import Final, TypeVar
+
+import structlog
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import Review
 from sharing_affinity.runtime.process.clock import Budget
 
+T = TypeVar("T")
 SLICE: Final = 0.010
 PLANNING_SHARE: Final = 0.25
 """Seconds after which no further pod is planned for in a turn, and the maximum share of the time."""
@@ -18,6 +23,8 @@ REVIEWS_SHARE: Final = 0.1
 BEHIND_SHARE: Final = 0.03
 """The share of each while pods wait for their decision."""
 
+log = structlog.get_logger("preemption")
+
 
 class PlanTurns:
     """Only the engine's thread uses this."""
@@ -25,6 +32,7 @@ class PlanTurns:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._planning, self._reviews = Budget(clock), Budget(clock)
+        self._errors: list[Exception] = []
         self.next_at = float("inf")
         """When to take a turn, also if nothing changes."""
 
@@ -33,9 +41,21 @@ class PlanTurns:
         behind, review = engine.next_at() <= now, None
         if now >= self._planning.due(BEHIND_SHARE if behind else PLANNING_SHARE):
             until = self._clock() + SLICE
-            self._planning.spend(now, lambda at: engine.plan(at, lambda: self._clock() < until))
+            plan = partial(engine.plan, more=lambda: self._clock() < until)
+            self._planning.spend(now, partial(self._contained, plan))
         share = BEHIND_SHARE if behind else REVIEWS_SHARE
         if now >= self._reviews.due(share, REVIEWS):
-            review = self._reviews.spend(now, engine.review_plans)
+            review = self._reviews.spend(now, partial(self._contained, engine.review_plans)) or Review()
+            if self._errors:
+                review, self._errors = replace(review, errors=tuple(self._errors)), []
         self.next_at = self._reviews.due(share, REVIEWS) if engine.expects_plans() else float("inf")
         return review
+
+    def _contained(self, work: Callable[[float], T], now: float) -> T | None:
+        """Allocation must not depend on plans. The engine drops the pod or plan that has raised an error."""
+        try:
+            return work(now)
+        except Exception as error:
+            log.exception("planning failed")
+            self._errors.append(error)
+            return None

@@ -28,11 +28,12 @@ from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.runtime import (
     audit,
-    eviction_right,
     mixed_keys,
+    plan_rights,
     preflight,
     record_policy,
     server_version,
+    workload_reads,
 )
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.extended_templates import ExtendedTemplates
@@ -132,7 +133,7 @@ class Replica:
         else:
             self.elector = Alone()
         self.feeds: list[Reflector] = []
-        self._eviction_right = eviction_right.EvictionRight()
+        self._missing_rights: set[str] = set()
         self.claims = ClaimsClient(self.login, lease=self.elector, feeds=self.feeds, failed=self.failed)
         pacer = Pacer(settings.qps, settings.burst)
         self._views_pacer = views_pacer = Pacer(
@@ -158,6 +159,7 @@ class Replica:
         )
         self.views = Views(self.client, pacer=views_pacer, wall=_now, leading=lambda: self.elector.leading)
         self._engine = Engine(settings.engine)
+        self._engine.workloads.objects.on_demand = True
         self.controller = Controller(
             self._engine,
             writer=Writer(
@@ -209,7 +211,7 @@ class Replica:
 
     def _forbidden(self) -> list[str]:
         reads = [f"{verb} {feed.kind.resource}" for feed in self.feeds if (verb := feed.status.forbidden)]
-        return [*reads, eviction_right.RIGHT] if self._eviction_right.missing else reads
+        return [*reads, *sorted(self._missing_rights)]
 
     def feed(self, kind: Kind) -> Reflector:
         """The watch of a kind, in whatever version."""
@@ -278,7 +280,16 @@ class Replica:
         self._run(self.controller.lost_writes.run(), "lost writes")
         self._run(server_version.follow(self.client, self.controller, kubernetes), "server version")
         if uses_evictions(self.settings.engine):
-            self._run(self._eviction_right.follow(self.client), "eviction right")
+            self._run(
+                plan_rights.follow(self.client, plan_rights.EVICTION, self._missing_rights), "eviction right"
+            )
+        if self.settings.engine.repack:
+            self._run(
+                plan_rights.follow(self.client, plan_rights.WORKLOADS, self._missing_rights),
+                "workload rights",
+            )
+            pacer = Pacer(self.settings.qps / 2, self.settings.burst)
+            self._run(workload_reads.run(self.client, self.controller, pacer), "workloads")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")
         self._run(self.conditions.run(), "conditions")

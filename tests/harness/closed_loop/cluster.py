@@ -9,7 +9,7 @@ from copy import copy
 from harness.closed_loop import workloads
 from harness.closed_loop.autoscaler import Autoscaled
 from harness.closed_loop.judge import Held, Scene
-from harness.objects import FENCE
+from harness.objects import FENCE, allocated
 from harness.volumes import ZONE
 from harness.worlds import START
 from sharing_affinity.api.marks import GUARD_ENTRY
@@ -38,6 +38,7 @@ class Cluster(Autoscaled):
         self.machine = machine
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
         self.log, self.ran, self.made, self.born, self.lost = [], {}, 0, {}, set()
+        self.ready_at = {}
         self.on_plan = lambda cluster, plan: None
 
     def fork(self, **attributes):
@@ -122,12 +123,18 @@ class Cluster(Autoscaled):
 
     def deploy(self, ask, replicas=1):
         self.show(*([workloads.pod_group(ask)] if ask.gang else []))
-        self.replicas[ask] = replicas
+        self.show(*workloads.templates(ask), *workloads.gpus() * ask.gpu)
+        self._want(ask, replicas)
         return [self.create(ask) for _ in range(replicas)]
+
+    def _want(self, ask, replicas):
+        self.replicas[ask] = replicas
+        if ask.controller:
+            self.show(workloads.controller(ask, replicas))
 
     def scale(self, ask, replicas):
         """As a ReplicaSet, this deletes waiting pods first, and then the youngest."""
-        self.replicas[ask] = replicas
+        self._want(ask, replicas)
         pods = [pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at]
         for pod in sorted(pods, key=lambda pod: not self.node_of(pod))[replicas:]:
             self.delete(pod)
@@ -135,6 +142,8 @@ class Cluster(Autoscaled):
 
     def retire(self, ask):
         del self.replicas[ask]
+        if ask.controller:
+            self.gone(ask.controller, ask.app, "default")
         for pod in [pod for pod, own in self.asks_of.items() if own == ask]:
             self.delete(pod)
 
@@ -142,11 +151,11 @@ class Cluster(Autoscaled):
         self.made += 1
         self.now += 1.0
         name = f"{ask.app}-{self.made:03}"
+        if ask.controller == "StatefulSet":
+            name = next(free for n in itertools.count() if (free := f"{ask.app}-{n}") not in self.asks_of)
         self.asks_of[name], self.born[name] = ask, (self.now, ask.priority)
-        own = (
-            workloads.claim(claim, want, name) for claim, want in ask.claims(name).items() if not want.name
-        )
-        self.show(*own, workloads.pod(name, ask, format_time(self.now)))
+        pod = workloads.pod(name, ask, format_time(self.now), f"uid-{name}-{self.made}")
+        self.show(*(workloads.claim_of(pod, template) for template in workloads.templates(ask)), pod)
         return name
 
     def delete(self, pod):
@@ -154,12 +163,16 @@ class Cluster(Autoscaled):
             self.end_pod(pod)
         elif pod not in self.ends_at:
             self.ends_at[pod] = self.now + self.asks_of[pod].grace
+            self.ready_at.pop(pod, None)
             self.change(("default", pod), "metadata", deletionTimestamp=format_time(self.ends_at[pod]))
 
     def end_pod(self, pod):
         self.ends_at.pop(pod, None)
         self.nominated.pop(pod, None)
+        self.ready_at.pop(pod, None)
         self.gone("Pod", pod, "default")
+        if self.asks_of[pod].gpu:
+            self.gone("ResourceClaim", f"{pod}-gpu", "default")
         for claim, want in self.asks_of.pop(pod).claims(pod).items():
             status = self.status_of(claim)
             others = [user for user in status.get("reservedFor", ()) if user["name"] != pod]
@@ -179,6 +192,11 @@ class Cluster(Autoscaled):
                     self.show({**raw, "metadata": {**raw["metadata"], "uid": f"uid-{key}-{self.now}"}})
             for pod in [pod for pod, until in self.ends_at.items() if until <= self.now]:
                 self.end_pod(pod)
+            for pod in [
+                pod for pod, at in self.ready_at.items() if at <= self.now and not self.is_ready(pod)
+            ]:
+                self.set_ready(pod, True)
+            self.run()  # the operator may be faster than a controller
             self.replace_pods()
             self.run()
             self.release_claims()
@@ -252,12 +270,17 @@ class Cluster(Autoscaled):
         return True
 
     def _note_failure(self, plan):
-        """Evictions are in vain only if the node is lost or drained, or if a later pod takes the place."""
         self.log.append(("fail", plan.pod[1]))
-        priority = self.asks_of[plan.pod[1]].priority
-        later = any(born >= plan.since and theirs > priority for born, theirs in self.born.values())
-        if not later and plan.node not in self.lost | self.dead | self.drained:
+        if not self.excuse(plan):
             raise Broken("no pod is evicted in vain", (plan, self.events[-1]))
+
+    def excuse(self, plan):
+        """The plan's node was lost or drained, or a later pod of higher priority has taken a place there."""
+        priority = self.asks_of[plan.pod[1]].priority
+        there = {entry[1] for entry in self.log if entry[0] in ("allocate", "bind") and entry[2] == plan.node}
+        there |= {other.pod[1] for other in self.engine.plans() if other.node == plan.node}
+        later = any(born >= plan.since and theirs > priority for born, theirs in map(self.born.get, there))
+        return later or plan.node in self.lost | self.dead | self.drained
 
     def obey(self, order):
         if not isinstance(order, Evict):
@@ -275,7 +298,16 @@ class Cluster(Autoscaled):
         return all(self.allowed(ask) is None or count <= self.allowed(ask) for ask, count in asks.items())
 
     def is_ready(self, pod):
-        return bool(self.node_of(pod)) and not self.asks_of[pod].crashes
+        conditions = self.objects["Pod", "default", pod]["status"].get("conditions", ())
+        return any((one["type"], one["status"]) == ("Ready", "True") for one in conditions)
+
+    def set_ready(self, pod, ready):
+        self.ready_at[pod] = self.now if ready else float("inf")
+        self.change(("default", pod), "status", conditions=self._conditions(ready))
+
+    def _conditions(self, ready):
+        stamp = {"lastTransitionTime": format_time(self.now)}
+        return [{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": str(ready), **stamp}]
 
     def allowed(self, ask):
         if ask.spare is None or ask not in self.replicas:
@@ -372,19 +404,21 @@ class Cluster(Autoscaled):
                 return
 
     def put(self, pod, node):
-        entry = {"resource": "pods", "name": pod, "uid": f"uid-default-{pod}"}
+        ask, raw = self.asks_of[pod], self.objects["Pod", "default", pod]
+        entry = {"resource": "pods", "name": pod, "uid": raw["metadata"]["uid"]}
+        if ask.gpu:
+            claim = self.objects["ResourceClaim", "default", f"{pod}-gpu"]
+            status = allocated(claim, "gpu", pool="gpu", driver=workloads.GPU)["status"]
+            status["allocation"].pop("nodeSelector", None)
+            self.set_status(f"{pod}-gpu", **status | {"reservedFor": [entry]})
         for claim in self.asks_of[pod].claims(pod):
             status = self.status_of(claim)
             others = [user for user in status.get("reservedFor", ()) if user not in (entry, GUARD_ENTRY)]
             self.set_status(claim, **status | {"reservedFor": [*others, entry]})
         self.nominated.pop(pod, None)
-        raw = self.objects["Pod", "default", pod]
         status = {"phase": "Running", "startTime": format_time(self.now), "nominatedNodeName": ""}
-        ready = str(not self.asks_of[pod].crashes)
-        status["conditions"] = [
-            {"type": "PodScheduled", "status": "True"},
-            {"type": "Ready", "status": ready},
-        ]
+        self.ready_at[pod] = float("inf") if ask.crashes else self.now + ask.warmup
+        status["conditions"] = self._conditions(self.ready_at[pod] <= self.now)
         self.show({**raw, "spec": {**raw["spec"], "nodeName": node}, "status": {**raw["status"], **status}})
         self.log.append(("bind", pod, node))
         self.ran[pod] = node

@@ -5,91 +5,14 @@ from __future__ import annotations
 from collections import Counter
 from random import Random
 
-from harness.closed_loop import node_promises, predictions, troubles, workloads
-from harness.closed_loop.cluster import TICK, Cluster
+from harness.closed_loop import node_promises, predictions, workloads
+from harness.closed_loop.cluster import TICK
 from harness.closed_loop.history import History
 from harness.closed_loop.predictions import require
+from harness.closed_loop.watched import WatchedCluster, WatchedTroubles, is_movable
 from harness.closed_loop.workloads import Ask, Want
-from sharing_affinity.engine.types import Evict
 from sharing_affinity.inspection import foresight, offline
 from sharing_affinity.manifests.documents import Document
-
-
-def is_movable(ask):
-    replaced = ask.controller in ("ReplicaSet", "StatefulSet")
-    return replaced and not (ask.gang or ask.stays or any(want.name for want in ask.wants))
-
-
-class Watched:
-    """Checks each move. ``moving`` has the services that lack a pod for its sake, with the numbers of their
-    pods and nodes before. ``upset`` is the length of the log at the last input that may spoil a plan."""
-
-    def __init__(self, *args, **options):
-        super().__init__(*args, repack=True, clean_reserve=0.0, **options)
-        self.moving, self.upset = {}, -1.0
-
-    def nodes_of(self, ask):
-        pods = (pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at)
-        return [node for pod in pods if (node := self.node_of(pod))]
-
-    def plan_of(self, waiter):
-        return next((plan for plan in self.engine.plans() if plan.pod[1] == waiter), None)
-
-    def obey(self, order):
-        plan = self.plan_of(order.pod[1]) if isinstance(order, Evict) else None
-        if plan is None or not plan.repacks:
-            return super().obey(order)
-        (victim,) = (victim.name for victim in order.victims)
-        ask, nodes = self.asks_of[victim], self.nodes_of(self.asks_of[victim])
-        require(order.pod[1] in self.waiting(), "nothing moves while no pod waits", order)
-        require(is_movable(ask) and not ask.crashes, "only ready replicas move", victim)
-        require(ask not in self.moving, "a service has at most one replica missing", victim)
-        super().obey(order)
-        if victim in self.ends_at:
-            self.moving[ask] = plan, nodes
-            self.log.append(("move", victim))
-        return None
-
-    def scale(self, ask, replicas):
-        self.moving.pop(ask, None)
-        super().scale(ask, replicas)
-
-    def retire(self, ask):
-        self.moving.pop(ask, None)
-        super().retire(ask)
-
-    def put(self, pod, node):
-        super().put(pod, node)
-        ask, scene = self.asks_of[pod], self.scene()
-        if ask not in self.moving or len(nodes := self.nodes_of(ask)) < len(self.moving[ask][1]):
-            return
-        plan, before = self.moving.pop(ask)
-        if (now := self.plan_of(plan.pod[1])) and now.since == plan.since > self.upset and self._waits(plan):
-            require(len({*nodes}) >= min(len({*before}), 2), "a service keeps two nodes", pod, before, nodes)
-            for held in map(scene.held.get, ask.claims(pod)):
-                joins = all(scene.holders(node, [device]) - {pod} for device in held.devices)
-                require(joins, "a replacement joins a lock", pod)
-
-    def _waits(self, plan):
-        return not self.asks_of[plan.pod[1]].claims(plan.pod[1]).keys() <= self.scene().held.keys()
-
-    def _note_failure(self, plan):
-        """kube-scheduler keeps no room for the waiter, which preempts only lower priorities."""
-        scene = self.scene()
-        rivals = (ask for ask in map(scene.asks.get, scene.pods_on(plan.node)) if ask != workloads.AGENT)
-        rivalled = any(not ask.wants and ask.priority >= scene.asks[plan.pod[1]].priority for ask in rivals)
-        if rivalled or (plan.repacks and plan.since <= self.upset):
-            self.log.append(("fail", plan.pod[1]))
-        else:
-            super()._note_failure(plan)
-
-
-class WatchedCluster(Watched, Cluster):
-    pass
-
-
-class WatchedTroubles(Watched, troubles.Troubled):
-    pass
 
 
 def could_repack(cluster, waiter):
@@ -154,10 +77,18 @@ def of_waiting_pods(cluster):
     require(not servable, "a pod that repacking could serve is served", servable)
 
 
+def of_moved_pods(cluster):
+    """Only an input that has hit the workload itself, or the node to return to, is an excuse."""
+    for ask, (plan, _) in cluster.moving.items():
+        require(cluster.hit(plan, {ask, plan.node}), "a moved replica runs again", ask, plan)
+
+
 def of_simulate(cluster):
     """`simulate` says how many pods wait in the end. Between waiters of several workloads, time decides."""
     if len({cluster.asks_of[pod] for pod in cluster.waiting()} - cluster.moving.keys()) > 1:
         return
+    if any(cluster.now < at < float("inf") for at in cluster.ready_at.values()):
+        return  # it cannot know that these pods become ready
     simulation = offline.build(map(Document, cluster.objects.values()), cluster.options, now=cluster.now)
     foresight.check_stored(simulation)
     said = [pod["name"] for pod in offline.run(simulation).as_json()["pods"] if not pod["node"]]
@@ -185,8 +116,9 @@ class Repackings(History):
         for _ in range(random.randint(2, 3)):
             self._service()
             cluster.run()
-        harmless = [self._service, self._deploy, self._hide, cluster.fail_over, cluster.fail_over]
-        upsetting = [self._scale, self._scale, self._delete, self._rival, self._retire]
+        cluster.wait(random.choice((0, 5 * TICK, 5 * TICK)))
+        events = [self._service, self._deploy, self._hide, cluster.fail_over, cluster.fail_over]
+        events += [self._scale, self._scale, self._delete, self._rival, self._retire]
         for turn in range(3):
             self._waiter()
             if not (turn or cluster.autoscaling or cluster.options.lock_preemption != "off"):
@@ -194,14 +126,12 @@ class Repackings(History):
             for _ in range(2):
                 cluster.run()
                 cluster.wait(random.choice((0, TICK, 2 * TICK)))
-                event = random.choice(harmless + upsetting)
-                event()
-                if event in upsetting or (event == self._deploy and not [*cluster.replicas][-1:][0].wants):
-                    cluster.upset = cluster.now + 2 * TICK
+                random.choice(events)()
             cluster.run()
             self._check(predictions.of_questions)
             cluster.wait(random.choice((0, 6 * TICK)))
         cluster.come_to_rest()
+        self._check(of_moved_pods)
         self._check(predictions.of_evictions, of_waiting_pods, *node_promises.AT_REST * cluster.autoscaling)
 
     def _service(self):
@@ -209,9 +139,11 @@ class Repackings(History):
         ask, _ = workloads.draw_workload(random, app)
         wants = (Want(random.choice("ab"), random.choice((1, 1, 1, 2))),)
         if ask.gang or not ask.wants or random.random() < 0.6:
-            ask = Ask(app, wants, spare=random.choice((None, None, 1)), grace=random.choice((0, 10, 25)))
+            ask = Ask(app, wants, spare=random.choice((None, None, 1)), grace=random.choice((0, 10, 35)))
         controller = random.choice(("ReplicaSet",) * 6 + ("StatefulSet",) * 2 + ("Job",))
         ask = ask._replace(controller=controller, cpu=min(ask.cpu, 2), stays=random.random() < 0.1)
+        gpu = random.random() < 0.2 and not self.cluster.autoscaling
+        ask = ask._replace(warmup=random.choice((0, 10, 20)), min_ready=random.choice((0, 0, 15)), gpu=gpu)
         self.cluster.deploy(ask, random.randint(3, 5))
 
     def _waiter(self):

@@ -6,10 +6,12 @@ from typing import NamedTuple
 
 from harness import objects as o
 from harness import volumes as v
+from harness.apps import template
 from harness.node_groups import POOL
 from harness.volumes import HOST, ZONE
 
 CPUS, SLOTS, UNITS = 8, 4, 2
+GPU = "gpu.example.com"
 ZONES = ("a", "b")
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
@@ -59,6 +61,11 @@ class Ask(NamedTuple):
     """Its gang is disrupted as a whole."""
     stays: bool = False
     """Its pods opt out of repacking."""
+    warmup: int = 0
+    min_ready: int = 0
+    """Seconds from the bind of a pod until it is ready, and from then until it is available."""
+    gpu: bool = False
+    """Its pods also have a claim that kube-scheduler allocates."""
 
     def claims(self, pod):
         return {want.name or f"{pod}-{index}": want for index, want in enumerate(self.wants)}
@@ -142,18 +149,57 @@ def _units(number):
     return {"units": {"value": str(number)}}
 
 
-def claim(name, want, pod=""):
-    owner = {"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": f"uid-default-{pod}", "controller": True}
-    requests = [o.request(slots=str(want.slots), count=want.count)]
-    return o.claim(name, want.subnet or None, requests=requests, ownerReferences=[owner] if pod else [])
+def claim(name, want):
+    return o.claim(name, want.subnet or None, requests=[o.request(slots=str(want.slots), count=want.count)])
 
 
-def pod(name, ask, created):
+def gpus():
+    """An ordinary device that never runs out."""
+    devices = [o.device("gpu", None, fence=False)]
+    selectors = [o.cel(f'device.driver == "{GPU}"')]
+    return [
+        o.device_class("gpu", selectors=selectors),
+        o.device_slice(devices, pool="gpu", driver=GPU, allNodes=True),
+    ]
+
+
+def templates(ask):
+    claims = {index: claim("", want) for index, want in enumerate(ask.wants) if not want.name}
+    claims |= {"gpu": o.claim("", requests=[o.request(device_class="gpu")])} if ask.gpu else {}
+    for entry, raw in claims.items():
+        yield {**template("", raw["spec"]), "metadata": o.meta(f"{ask.app}-{entry}", "default")}
+
+
+def claim_of(pod, template):
+    name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
+    entry = template["metadata"]["name"].rpartition("-")[2]
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
+    return {**o.claim(f"{name}-{entry}", uid=f"{uid}-{entry}", ownerReferences=[owner]), **template["spec"]}
+
+
+def controller(ask, replicas):
+    sample = {"metadata": {"labels": {"app": ask.app}}, "spec": pod("", ask, "", "")["spec"]}
+    return {
+        "apiVersion": "batch/v1" if ask.controller == "Job" else "apps/v1",
+        "kind": ask.controller,
+        "metadata": o.meta(ask.app, "default", ask.app),
+        "spec": {
+            "parallelism" if ask.controller == "Job" else "replicas": replicas,
+            "minReadySeconds": ask.min_ready,
+            "selector": _selector(ask.app),
+            "template": sample,
+        },
+    }
+
+
+def pod(name, ask, created, uid):
     entries, statuses = [], []
-    for index, (own, want) in enumerate(ask.claims(name).items()):
-        source = {"resourceClaimName": own} if want.name else {"resourceClaimTemplateName": ask.app}
+    for index, shared in (*enumerate(want.name for want in ask.wants), *[("gpu", "")] * ask.gpu):
+        source = (
+            {"resourceClaimName": shared} if shared else {"resourceClaimTemplateName": f"{ask.app}-{index}"}
+        )
         entries.append({"name": f"c{index}", **source})
-        statuses += [] if want.name else [{"name": f"c{index}", "resourceClaimName": own}]
+        statuses += [] if shared else [{"name": f"c{index}", "resourceClaimName": f"{name}-{index}"}]
     spec = {
         **o.cpu(str(ask.cpu)),
         "resourceClaims": entries,
@@ -174,7 +220,8 @@ def pod(name, ask, created):
         spec["topologySpreadConstraints"] = [{**rule, "labelSelector": _selector(ask.app)}]
     if ask.gang:
         spec["schedulingGroup"] = {"podGroupName": ask.app}
-    raw = o.pod(name, created=created, status={"phase": "Pending", "resourceClaimStatuses": statuses}, **spec)
+    status = {"phase": "Pending", "resourceClaimStatuses": statuses}
+    raw = o.pod(name, created=created, uid=uid, status=status, **spec)
     raw["metadata"]["labels"] = {"app": ask.app}
     raw["metadata"]["annotations"] = {"karpenter.sh/do-not-disrupt": "true"} if ask.stays else {}
     if ask.controller:

@@ -3,7 +3,8 @@
 import json
 
 import pytest
-from harness.operator import answer, eventually, running
+from harness.health import doctor
+from harness.operator import ACCOUNT, MERGE, RBAC, answer, eventually, running
 
 pytestmark = pytest.mark.integration
 
@@ -51,22 +52,68 @@ def test_a_new_leader_finishes_the_moves_that_simulate_has_predicted(stage, oper
         stage.check_no_node_was_refused()
 
 
-def test_a_replacement_that_loses_its_room_returns(stage, operate):
+def evict_one(stage):
+    """Let a pod of higher priority wait, until a replica is ending for it. Returns its node."""
+    stage.ending = False
+    stage.add("waiter", "w", priority=100)
+    (victim,) = eventually("the eviction", lambda: stage.evicted)
+    return stage.node_of(victim)
+
+
+def serve(stage, replicas):
+    stage.serve("statefulsets", "web", replicas, "a")
+    eventually("ready pods", lambda: all(p["status"]["phase"] == "Running" for p in stage.pods("web")))
+
+
+def test_a_replacement_that_loses_its_room_returns_before_the_waiter_also_under_a_new_leader(stage, operate):
     machines(stage)
     with operate():
-        stage.serve("statefulsets", "web", 3, "a")
-        eventually("ready pods", lambda: all(p["status"]["phase"] == "Running" for p in stage.pods("web")))
-        stage.ending = False
-        stage.add("waiter", "w")
-        (victim,) = eventually("the eviction", lambda: stage.evicted)
-        home = stage.node_of(victim)
+        serve(stage, 3)
+        home = evict_one(stage)
         for node in {*stage.landed("web", 3)} - {home}:
             stage.resident("batch", node, cpu="7900m")
         eventually("the Event", lambda: "has no room" in str(stage.events("waiter", "DeviceReopened")))
-        stage.delete_pod("waiter")
-        stage.ending = True
-        eventually(
-            "the replacement",
-            lambda: not any("deletionTimestamp" in p["metadata"] for p in stage.pods("web")),
-        )
+        eventually("the stored failure", lambda: stage.plan_of("waiter") == "EvictedBefore")
+    stage.ending = True
+    eventually("the end", lambda: not any("deletionTimestamp" in p["metadata"] for p in stage.pods("web")))
+    with operate():
         assert home in stage.landed("web", 3)
+        assert not stage.node_of("waiter")
+
+
+def test_a_new_leader_finds_out_that_the_moved_workload_was_deleted(stage, operate):
+    machines(stage)
+    with operate():
+        serve(stage, 3)
+        evict_one(stage)
+    stage.cluster.request("DELETE", f"/apis/apps/v1/namespaces/{stage.namespace}/statefulsets/web")
+    stage.ending = True
+    eventually("the end", lambda: not stage.pods("web"))
+    with operate():
+        stage.add("second", "a")
+        stage.add("third", "b")
+        stage.until_bound("waiter", "second", "third")
+
+
+def test_without_the_right_to_read_workloads_nothing_moves_and_doctor_says_why(stage, operate):
+    machines(stage)
+    cluster, role = stage.cluster, f"{RBAC}/clusterroles/{ACCOUNT}"
+    rules = cluster.request("GET", role)["rules"]
+
+    def grant(rules):
+        cluster.request("PATCH", role, {"rules": rules}, content_type=MERGE)
+
+    grant([rule for rule in rules if rule["apiGroups"] != ["apps"]])
+    try:
+        with operate("--lock-preemption=close"):
+            serve(stage, 3)
+            stage.add("waiter", "w")
+            assert eventually("a plan", lambda: stage.plan_of("waiter")) == "DevicesClosed"
+            eventually(
+                "the finding", lambda: "cannot read" in doctor(cluster.kubeconfig)["wrong"].get("role", "")
+            )
+            assert not stage.evicted
+            grant(rules)
+            stage.until_bound("waiter")
+    finally:
+        grant(rules)

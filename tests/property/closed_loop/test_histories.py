@@ -28,7 +28,7 @@ def test_some_contests():
 
 
 def test_some_repackings():
-    assert play(Repackings, range(5))["move"] >= 2
+    assert play(Repackings, range(10, 15))["move"] >= 2
 
 
 @pytest.mark.long

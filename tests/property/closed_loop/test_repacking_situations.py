@@ -1,47 +1,24 @@
 """Repacking on a busy cluster, played in the model. Each node has one device with four slots."""
 
 import pytest
-from harness.closed_loop import predictions
 from harness.closed_loop.cluster import TICK, Cluster
-from harness.closed_loop.repackings import WatchedCluster, of_simulate
-from harness.closed_loop.workloads import Ask, Machine, Want
+from harness.closed_loop.repackings import of_simulate
+from harness.closed_loop.situations import (
+    ONE_DEVICE,
+    WAITER,
+    WEB,
+    done,
+    outcome,
+    pair,
+    reopened,
+    spread,
+    start,
+)
+from harness.closed_loop.workloads import Ask, Want
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.plans import storing
 from sharing_affinity.engine import Placed
-
-ONE_DEVICE = Machine({"eth0": 0})
-WEB, WAITER = Ask("web", (Want("a"),)), Ask("waiter", (Want("w"),))
-
-
-def spread(web=WEB, replicas=6, mode="off", most=0, **options):
-    """Each of three nodes has two replicas."""
-    cluster = WatchedCluster(ONE_DEVICE, mode, most, **options)
-    cluster.on_plan = predictions.of_lock_plan
-    for zone in "aba":
-        cluster.add_node(zone)
-    start(cluster, web, replicas)
-    return cluster
-
-
-def start(cluster, ask, replicas=1):
-    pods = cluster.deploy(ask, replicas)
-    cluster.run()
-    return pods
-
-
-def done(cluster, deed):
-    return [entry[1] for entry in cluster.log if entry[0] == deed]
-
-
-def outcome(cluster):
-    """The number of moves, and the workloads that wait in the end."""
-    cluster.come_to_rest()
-    return len(done(cluster, "move")), sorted(cluster.asks_of[pod].app for pod in cluster.waiting())
-
-
-def reopened(cluster):
-    return [message for reason, _, message in cluster.events if reason == "DeviceReopened"]
 
 
 @pytest.mark.parametrize("controller", ["ReplicaSet", "StatefulSet"])
@@ -61,14 +38,12 @@ def test_nothing_moves_while_no_pod_waits_for_a_lock():
 
 
 @pytest.mark.parametrize(
-    "trait", [{"controller": "Job"}, {"controller": ""}, {"stays": True}, {"spare": 0}, {"crashes": True}]
+    "trait", [{}, {"controller": "Job"}, {"controller": ""}, {"stays": True}, {"spare": 0}, {"crashes": True}]
 )
 def test_pods_that_may_not_move(trait):
-    cluster = spread(replicas=0)
-    for zone in "aab":
-        start(cluster, WEB._replace(app="held", zone=zone, avoids="held", **trait))
+    cluster = pair(**trait)
     start(cluster, WAITER)
-    assert outcome(cluster) == (0, ["waiter"])
+    assert outcome(cluster) == ((0, ["waiter"]) if trait else (1, []))
 
 
 def test_a_service_keeps_two_nodes():
@@ -97,7 +72,7 @@ def test_the_room_of_a_replacement_is_kept(rival):
 def test_a_replacement_whose_cpu_is_taken_returns_to_its_device():
     cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
     start(cluster, WAITER._replace(cpu=0))
-    (plan,), cluster.upset = cluster.engine.plans(), float("inf")
+    (plan,) = cluster.engine.plans()
     for node in cluster.named("Node").keys() - {plan.node}:
         cluster.put(cluster.create(Ask("batch", cpu=6, controller="")), node)
     cluster.wait(5 * TICK)
@@ -108,11 +83,11 @@ def test_a_replacement_whose_cpu_is_taken_returns_to_its_device():
 
 def test_a_replacement_that_does_not_become_ready_stops_the_plan():
     cluster = spread()
-    cluster.upset, put = float("inf"), cluster.put
+    put = cluster.put
 
     def unready(pod, node):
         put(pod, node)
-        cluster.change(("default", pod), "status", conditions=[{"type": "Ready", "status": "False"}])
+        cluster.set_ready(pod, False)
 
     cluster.put = unready
     start(cluster, WAITER)
@@ -123,8 +98,8 @@ def test_a_replacement_that_does_not_become_ready_stops_the_plan():
 
 def test_a_controller_that_makes_no_replacement_loses_one_pod_only():
     cluster = spread()
-    cluster.upset, cluster.replace_pods = float("inf"), lambda: None
     start(cluster, WAITER)
+    cluster.stall(WEB)
     cluster.wait(3000)
     assert len(done(cluster, "move")) == 1
 

@@ -6,11 +6,14 @@ import itertools
 
 import pytest
 from harness import objects as o
+from harness.apps import makers_of
 from harness.worlds import World
 
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.checks.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.replay import replay
+from sharing_affinity.engine.workloads.objects import Answers
 from sharing_affinity.runtime.reporting.others_affected import condition
 
 GPU = "gpu.example.com"
@@ -28,10 +31,10 @@ WITH_GPU = (NIC, o.affinity_driver([], GPU))
 WITH_DEFAULT = (o.affinity_driver([{**SUBNET, "default": "A"}]),)
 
 
-def wrong(*live, files=(NIC,), **options):
+def wrong(*live, files=(NIC,), controllers=None, **options):
     """What the command prints, for each finding that is not good."""
     drivers = tuple(raw["metadata"]["name"] for raw in files if raw["kind"] == "SharingAffinityDriver")
-    found = findings([*CLUSTER, *live], Proposal(drivers, files), Options(**options), "default")
+    found = findings([*CLUSTER, *live], Proposal(drivers, files), Options(**options), "default", controllers)
     return [f"{f.found} => {f.remedy}" for f in found if f.verdict != "ok"]
 
 
@@ -158,6 +161,18 @@ def test_replicas_are_named_by_their_deployment_and_judged_by_todays_template():
     assert workload.startswith("Deployment default/web (template nic; pods web-5d-a, web-5d-b): claim has no")
     assert wrong(*objects, files=(NIC, template("nic", "A"))) == [device]
     assert wrong(*objects, files=WITH_DEFAULT) == []
+
+
+def test_a_replica_is_judged_by_the_pod_that_its_controller_would_make_now():
+    claim, pod = running("db-0", "A")
+    pod["metadata"]["ownerReferences"] = [
+        {"kind": "StatefulSet", "name": "db", "uid": "db", "controller": True}
+    ]
+    controller, old = makers_of(pod, claim)
+    controller["spec"]["template"]["spec"]["resourceClaims"][0]["resourceClaimTemplateName"] = "keyless"
+    read = Answers({Ref("StatefulSet", "default", "db"): controller}, {})
+    (finding,) = wrong(claim, pod, old, template("keyless"), controllers=read)
+    assert finding.startswith("StatefulSet default/db (template keyless; pods db-0): claim has no")
 
 
 def test_a_pool_that_nobody_would_allocate_from():

@@ -2,7 +2,7 @@
 
 import pytest
 from harness import objects as o
-from harness.apps import template, workload
+from harness.apps import makers_of, template, workload
 from harness.commands import Cli
 from harness.placements import HOST, ZONE, prefers_node, spreads
 
@@ -29,11 +29,19 @@ def deployment(name, replicas):
 def running(nodes=("n0", "n1", "n2"), annotations=None, **spec):
     for number, node in enumerate(nodes):
         pod = o.pod(f"web-{number}", nodeName=node, status={"phase": "Running"}, **spec)
-        owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "controller": True}
+        owner = {
+            "apiVersion": "apps/v1",
+            "kind": "ReplicaSet",
+            "name": "web",
+            "uid": "web",
+            "controller": True,
+        }
         pod["metadata"] |= {"ownerReferences": [owner], "labels": {"app": "web"}, "annotations": annotations}
         mine = {"apiVersion": "v1", "kind": "Pod", "name": f"web-{number}", "uid": pod["metadata"]["uid"]}
         claim = o.claim(f"web-{number}", "A", ownerReferences=[{**mine, "controller": True}])
+        makers = makers_of(pod, claim, len(nodes))
         yield from (pod, o.allocated(claim, "eth1", pool=node))
+    yield from makers
 
 
 def waiter(**spec):

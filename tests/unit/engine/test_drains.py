@@ -81,9 +81,9 @@ def test_a_pod_that_cannot_move_keeps_its_device(more):
 
 
 def test_a_claim_that_is_used_by_name_keeps_its_device():
-    claim, pod = holder("a", "A", "a/eth1")
+    claim, *others = holder("a", "A", "a/eth1")
     del claim["metadata"]["ownerReferences"]
-    assert suggested(cluster(*BIG, claim, pod)) == {}
+    assert suggested(cluster(*BIG, claim, *others)) == {}
 
 
 def test_a_pod_has_the_room_of_its_predecessor():

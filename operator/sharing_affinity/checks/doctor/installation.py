@@ -10,11 +10,11 @@ from sharing_affinity.api import names
 from sharing_affinity.api.names import VIEW_ROLE
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.inspection import leadership
-from sharing_affinity.runtime import eviction_right
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES
 from sharing_affinity.runtime.leader.leader_report import Leader
+from sharing_affinity.runtime.plan_rights import EVICTION, WORKLOADS
 
 _WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfigurations/sharing-affinity"
 
@@ -29,13 +29,16 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
         yield Finding("leader", WRONG, str(outage), outage.advice)
     else:
         yield Finding("leader", OK, f"{leader.identity} leads and allocates")
-    if leader.leads and eviction_right.RIGHT in leader.missing_permissions:
+    if leader.leads and EVICTION.name in leader.missing_permissions:
         flag = "--repack" if leader.options and leader.options.repack else "--lock-preemption=evict"
-        found = f"the operator has {flag}, but it may not: {eviction_right.RIGHT}"
-        yield Finding("eviction", WRONG, found, eviction_right.REMEDY)
+        found = f"the operator has {flag}, but it may not: {EVICTION.name}"
+        yield Finding("eviction", WRONG, found, EVICTION.remedy)
+    if leader.leads and WORKLOADS.name in leader.missing_permissions:
+        found = f"{WORKLOADS.loss}, and the operator lacks one of these rights: {WORKLOADS.name}"
+        yield Finding("role", WRONG, found, WORKLOADS.remedy)
     # The right to node groups matters only if there is one, and its own check says so.
     others = (right for right in leader.missing_permissions if NODE_GROUPS.resource not in right)
-    missing = ", ".join(right for right in others if right != eviction_right.RIGHT)
+    missing = ", ".join(right for right in others if right not in (EVICTION.name, WORKLOADS.name))
     if leader.leads and missing:
         found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
         yield Finding("role", WRONG, found, "apply the ClusterRole of the operator's version")

@@ -7,17 +7,20 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from sharing_affinity.api import DeviceClass, parse_class
+from sharing_affinity.api import DeviceClass, parse_class, parse_pod
 from sharing_affinity.api.claim_templates import parse_templates
+from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
-from sharing_affinity.engine.adoption.replay import Outlook, replay
+from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
+from sharing_affinity.engine.workloads.objects import Answers
 from sharing_affinity.manifests import documents, request_keys
-from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.manifests.workloads.workload import valid
+from sharing_affinity.runtime.kube import kinds, snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 
@@ -74,7 +77,14 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
     if any("schedulingGroup" in raw["spec"] for raw in live if raw["kind"] == "Pod"):
         live += await snapshot.read(client, [kinds.POD_GROUPS])
     fences = await _fences(client, options)
-    return [*fences, *conversion, *findings(live, proposal, options, await client.login.namespace())]
+    pods = (raw for raw in live if raw["kind"] == "Pod" and raw["spec"].get("resourceClaims"))
+    controllers = await workloads.read(client, controllers_to_read(valid(parse_pod, pods)))
+    documents.warn(
+        f"cannot read {k.resource}: their pods are replayed as they are"
+        for k in workloads.unread(controllers)
+    )
+    namespace = await client.login.namespace()
+    return [*fences, *conversion, *findings(live, proposal, options, namespace, controllers)]
 
 
 async def _fences(client: Client, options: Options) -> list[Finding]:
@@ -90,7 +100,13 @@ async def _fences(client: Client, options: Options) -> list[Finding]:
     return []
 
 
-def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespace: str) -> Iterator[Finding]:
+def findings(
+    live: Iterable[JSON],
+    proposal: Proposal,
+    options: Options,
+    namespace: str,
+    controllers: Answers | None = None,
+) -> Iterator[Finding]:
     """Replay the objects of a cluster. ``namespace`` is for templates of the proposal that name none."""
     objects = {_identity(raw): raw for raw in live}
     for raw in proposal.objects:
@@ -104,7 +120,8 @@ def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespa
         if (problem := engine.observe(Applied(raw)).problem) is not None:
             yield Finding("workloads", UNKNOWN, f"not replayed: {problem}")
     templates = parse_templates(raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind)
-    outlook = replay(engine.inventory(), templates, proposal.drivers, namespaces=True)
+    inventory = engine.inventory()
+    outlook = replay(inventory, templates, proposal.drivers, namespaces=True, controllers=controllers)
     yield from _pools(outlook, proposal.drivers, {pool.driver for pool in engine.published()[1]})
     if outlook.spanning:
         found = (
@@ -114,8 +131,8 @@ def findings(live: Iterable[JSON], proposal: Proposal, options: Options, namespa
         yield Finding("namespaces", OK, found)
     for device_class, resource in outlook.unconverted:
         yield Finding("classes", OK, unconverted(device_class, resource))
-    workloads = {f"{key[1]}/{key[2]}": _workload(raw) for key, raw in objects.items() if key[0] == "Pod"}
-    yield from _workloads(outlook.effects, workloads)
+    owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
+    yield from _workloads(outlook.effects, owners)
     if not outlook.effects:
         found = f"no workload would wait; {outlook.tried} pods, claims and templates use these devices"
         yield Finding("workloads", OK, found)
@@ -140,23 +157,12 @@ def _pools(outlook: Outlook, drivers: Iterable[str], publishing: Collection[str]
             yield Finding("pools", OK, f"the operator can allocate from all pools of driver {driver}")
 
 
-def _workload(pod: JSON) -> str:
-    """Name what makes a pod, or the pod itself."""
-    metadata = pod["metadata"]
-    owner = next((one for one in metadata.get("ownerReferences") or () if one.get("controller")), None)
-    kind, name = (owner["kind"], owner["name"]) if owner else ("pod", metadata["name"])
-    revision = (metadata.get("labels") or {}).get("pod-template-hash")
-    if kind == "ReplicaSet" and name.endswith(f"-{revision}"):
-        kind, name = "Deployment", name.removesuffix(f"-{revision}")
-    return f"{kind} {metadata['namespace']}/{name}"
-
-
-def _workloads(effects: Iterable[Effect], workloads: dict[str, str]) -> Iterator[Finding]:
+def _workloads(effects: Iterable[Effect], owners: dict[str, str]) -> Iterator[Finding]:
     """One finding for each obstacle of a workload."""
     grouped: dict[tuple[str, str, Obstacle], list[str]] = {}
     for effect in effects:
         itself = f"{effect.kind} {effect.name}"
-        subject = workloads[effect.name] if effect.kind == "pod" else itself
+        subject = owners.get(effect.name, itself) if effect.kind == "pod" else itself
         pods = grouped.setdefault((subject, effect.source, effect.obstacle), [])
         if subject != itself:
             pods.append(effect.name.partition("/")[2])

@@ -17,18 +17,21 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from sharing_affinity.api import Claim, Pod, RequestSpec
+from sharing_affinity.api.claim_templates import TEMPLATE
 from sharing_affinity.api.claims import DeviceRequest
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.extended_resources import Shape
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
-from sharing_affinity.engine.adoption.successors import Successors
 from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Trial
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
+from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
+from sharing_affinity.engine.workloads.reader import Workloads, lineage_of
 from sharing_affinity.locks import LockState
 
 _OF_THE_FENCE: Final = (Reason.CLAIM_ERROR, Reason.SLICE_ERROR, Reason.MIXED_CLAIM, Reason.UNSUPPORTED)
@@ -51,6 +54,12 @@ class Outlook:
     unconverted: tuple[tuple[str, str], ...] = ()
 
 
+def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:
+    """The controllers whose next pod may have other claims. A Job or a Deployment's ReplicaSet never has."""
+    lineages = filter(None, (lineage_of(pod) for pod in pods if pod.claims))
+    return {one.controller for one in lineages if one.workload.kind not in ("Deployment", "Job")}
+
+
 def replay(
     inventory: Inventory,
     templates: Iterable[Claim],
@@ -58,17 +67,21 @@ def replay(
     more: Callable[[], bool] = lambda: True,
     *,
     namespaces: bool = False,
+    controllers: Answers | None = None,
 ) -> Outlook:
     """Find the effects of the drivers' SharingAffinityDrivers, which are in ``inventory``.
 
     ``templates`` are the claims that templates make, named as their templates. When ``more()`` is false, the
     replay ends with the effects so far. With ``namespaces``, a pod has an effect if it runs only because it
-    shares a device with another namespace.
+    shares a device with another namespace. Without ``controllers``, pods are made as before.
     """
+    known = WorkloadObjects({})
+    known.note(controllers or Answers({}, {}), 0.0)
+    known.views |= {Ref(TEMPLATE, *one.key): one for one in templates}
     found: list[Effect] = []
     try:
         trial = Trial(inventory, drivers, more)
-        walk = _Replay(trial, inventory, templates, drivers, namespaces)
+        walk = _Replay(trial, inventory, known, drivers, namespaces)
         for effect in walk.effects():
             found.append(effect)
     except OutOfTime:
@@ -90,20 +103,28 @@ class _Replay:
         self,
         trial: Trial,
         inventory: Inventory,
-        templates: Iterable[Claim],
+        known: WorkloadObjects,
         drivers: Collection[str],
         namespaces: bool = False,
     ) -> None:
         self._trial, self._drivers, self._namespaces = trial, drivers, namespaces
         self._claims = {claim.key: claim for claim in inventory.claims}
-        self._successors = successors = Successors(inventory, trial.state.classes)
-        live = (successors.of(pod) for pod in inventory.pods if not pod.finished and not pod.meta.deleting)
+        self._workloads = Workloads(known, self._claims, trial.state.classes, inventory.namespaces)
+        live = self._successors([pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting])
         self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
-        self._templates = {one.key: one for one in (*successors.templates(self._pods), *templates)}
+        self._templates = {one.key: one for one in known.views.values() if isinstance(one, Claim)}
+        for key in {(pod.meta.namespace, entry.template) for pod in self._pods for entry in pod.claims}:
+            self._templates |= {one.key: one for one in self._workloads.templates(*key)[:1]}
         self._obstacles: dict[Hashable, tuple[Obstacle, ...]] = {}
         self.tried = 0
         self.spanning: list[str] = []
         self.unconverted: list[tuple[str, str]] = []
+
+    def _successors(self, pods: list[Pod]) -> Iterator[Pod]:
+        """A pod that waits stays as it is."""
+        named = {(pod.meta.namespace, entry.claim) for pod in pods for entry in pod.claims}
+        held = {claim.owner_pod: claim for key, claim in self._claims.items() if key not in named}
+        return (self._workloads.successor(p, held.get(p.meta.uid)) if p.node_name else p for p in pods)
 
     def effects(self) -> Iterator[Effect]:
         yield from self._extended_resources()
@@ -123,8 +144,8 @@ class _Replay:
                 fenced[resource] = name
                 if resource == state.classes[name].extended_resource and not state.classes[name].converts:
                     self.unconverted.append((name, resource))
-        for name in self._successors.classes:
-            for claim in filter(self._uses_drivers, self._successors.template("", Shape(name, (1,)).name)):
+        for name in self._workloads.converting:
+            for claim in filter(self._uses_drivers, self._workloads.templates("", Shape(name, (1,)).name)):
                 for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
                     yield Effect("DeviceClass", name, obstacle)
         for pod in self._pods:

@@ -159,5 +159,7 @@ def _affinity_reason(
     if candidate.id in problem.closed:
         plan = state.plans.by_device.get(candidate.id)
         waits = f"pod {'/'.join(plan.waiter.key)} waits for it" if plan else "a pod waits for its counters"
+        if plan is not None and plan.content.has_failed:
+            waits = "the replacement of a moved pod may return to it"
         return Cause.KEPT_OUT(values=waits)
     return None

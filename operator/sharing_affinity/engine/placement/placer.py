@@ -229,8 +229,10 @@ class Placer:
             return self._repair(attempt, new_uuid)
         if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
             return Unplaced(Reason.NO_NODE, problem, hints=state.storage.awaited(attempt.pod, problem))
-        if (places := state.plans.moves.places_of(attempt.pod)) is not None:
-            return self._replace(attempt, places, new_uuid)
+        if (place := state.plans.moves.place_of(attempt.pod)) is not None:
+            decision = self._replace(attempt, place.moves, new_uuid)
+            if place.binding or isinstance(decision, Placed):
+                return decision
         choice = choose(state, self.reader, pod_claims)
         try:
             winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt)

@@ -5,7 +5,8 @@
 3. Members of a PodGroup, and claims that only join locks, have none.
 4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
    pod displaces the closings for pods of its namespace that are behind it.
-5. Nobody is evicted for a pod that gets a device in a moment anyway.
+5. Nobody is evicted for a pod that gets a device in a moment anyway. Nobody moves for a pod whose room is
+   coming (:mod:`coming_room`).
 6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
    it can only close.
 7. Repacking comes first, because it costs no pod its place. Then evictions, and then closing.
@@ -16,6 +17,7 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import Final, NamedTuple, TypeVar
 
 from sharing_affinity.api import Pod
@@ -24,6 +26,7 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.preemption.coming_room import is_room_coming, is_served_soon
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted
 from sharing_affinity.engine.preemption.outcome import can_follow, note
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
@@ -33,7 +36,8 @@ from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.plans import Plan, device_names, rank
 from sharing_affinity.engine.state.rests import Rests
-from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey, Reason, Unplaced
+from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey
+from sharing_affinity.engine.workloads.reader import RECENT
 from sharing_affinity.locks import DeviceId
 
 T = TypeVar("T")
@@ -44,6 +48,12 @@ RETRY: Final = 30.0
 """Seconds until repacking is tried again for a pod. The end of any other pod may have made it possible."""
 SURVEYS: Final = 2.0
 """Seconds for which waiting pods share a survey of the devices that can be emptied."""
+READING: Final = 10.0
+"""Seconds after which no further workloads are read for a pod. The next try begins at other nodes."""
+
+
+class _UnreadError(Exception):
+    """Workloads have to be read before a plan can be made."""
 
 
 class _Proposal(NamedTuple):
@@ -64,6 +74,9 @@ class Admission:
         self._passed_over: set[PodKey] = set()
         self._endings = 0
         """The pods that got no plan, and `Plans.endings` when they were last offered."""
+        self._reading: dict[PodKey, float] = {}
+        self._reads = 0
+        """Since when pods wait for workloads to be read, and `WorkloadObjects.revision` at the last offer."""
         self._offset = 0
         self._survey: tuple[float, int, Survey] = (float("-inf"), 0, {})
         """With its time, and `Moves.revision`."""
@@ -72,7 +85,13 @@ class Admission:
 
     @property
     def busy(self) -> bool:
-        return bool(self._order or (self._passed_over and self._endings != self._plans.endings))
+        return bool(self._order) or self._has_ended() or self._has_read()
+
+    def _has_ended(self) -> bool:
+        return bool(self._passed_over) and self._endings != self._plans.endings
+
+    def _has_read(self) -> bool:
+        return bool(self._reading) and self._reads != self._state.workload_objects.revision
 
     def offer(self, pod: Pod) -> None:
         """A pod found no node."""
@@ -99,6 +118,7 @@ class Admission:
         """Whether pods may be evicted or moved for a pod, priorities aside."""
         return (
             not self._plans.evicts_for(pod)
+            and pod.meta.uid not in self._plans.returning
             and now >= self._plans.rests.until(pod.meta.uid)
             and "PodDisruptionBudget" not in self._state.storage.unseen
         )
@@ -118,25 +138,37 @@ class Admission:
         if not self._order:
             self._offer_again()
             return Changes()
-        place = heapq.heappop(self._order)
+        key = (place := heapq.heappop(self._order))[2]
+        self._queued.discard(key)
+        began = self._reading.pop(key, now)
         try:
-            proposal = self.attempt(place[2], now, self._plan)
+            proposal = self.attempt(key, now, partial(self._plan, began))
+        except _UnreadError:
+            self._reading[key] = began
+            return Changes()
         except NotReady:
             if self._state.extractions.busy or self._state.device_index.busy or self._state.pool_cache.stale:
+                self._queued.add(key)
                 heapq.heappush(self._order, place)
                 return None
             proposal = None  # its claim has a lost write, and the pod is offered again after that
-        self._queued.discard(place[2])
-        if self._state.options.repack and place[2] in self._state.pending:
-            self._plans.moves.helps.setdefault(place[2], False)
+        finally:
+            # Also after an error: the plan for new nodes waits for this answer.
+            done = key not in self._queued and key not in self._reading
+            if done and self._state.options.repack and key in self._state.pending:
+                self._plans.moves.helps.setdefault(key, False)
         return self._begin(proposal, now) if proposal is not None else Changes()
 
     def _offer_again(self) -> None:
-        """A plan has ended. It may have had the device or the share that another pod needs."""
-        waiting = [self._state.pods[key] for key in self._passed_over if key in self._state.pending]
-        self._passed_over, self._endings = set(), self._plans.endings
-        for pod in waiting:
-            self.offer(pod)
+        """Workloads were read, or a plan has ended. It may have had the device or share that a pod needs."""
+        pending, keys = self._state.pending, set[PodKey]()
+        if self._has_ended():
+            keys, self._passed_over, self._endings = self._passed_over, set(), self._plans.endings
+        if self._has_read():
+            self._reading = {key: began for key, began in self._reading.items() if key in pending}
+            keys, self._reads = keys.union(self._reading), self._state.workload_objects.revision
+        for key in filter(pending.__contains__, keys):
+            self.offer(self._state.pods[key])
 
     def planner(self, attempt: Attempt, nodes: int, *, rotating: bool = True) -> Planner:
         def rests(device: DeviceId, evicting: bool) -> bool:
@@ -147,11 +179,11 @@ class Admission:
     def repacker(self, now: float) -> Repacker:
         return Repacker(self._state, self.placer, now)
 
-    def _plan(self, attempt: Attempt) -> _Proposal | None:
+    def _plan(self, began: float, attempt: Attempt) -> _Proposal | None:
         pod, now, plans = attempt.pod, attempt.now, self._plans
         own, planner = plans.by_pod.get(pod.key), self.planner(attempt, NODES)
         ahead = list(self._serving(attempt, planner))
-        option = self._option(attempt, planner, ahead)
+        option = self._option(attempt, planner, ahead, began)
         displaced = self.displaced(pod, option.devices) if option is not None else None
         if self._state.options.repack:
             begins = option is not None and bool(option.moves) and displaced is not None
@@ -162,54 +194,57 @@ class Admission:
             return None
         victims = tuple(victim.meta.uid for victim in option.victims)
         evicted = not victims and pod.meta.uid in plans.evicted
-        owners = sorted({move.mover.pod.owner_uid for move in option.moves})
-        replicas = tuple((owner, len(plans.moves.replicas.of(owner))) for owner in owners)
-        content = StoredPlan(
-            plans.start_of(pod, now), option.node, option.devices, victims, evicted, replicas
+        repacker, movers = self.repacker(now), [move.mover for move in option.moves]
+        replicas = tuple(
+            sorted({one.pod.owner_uid: len(repacker.siblings(one.pod)) for one in movers}.items())
         )
+        since, together = plans.start_of(pod, now), repacker.together(movers)
+        content = StoredPlan(since, option.node, option.devices, victims, evicted, replicas, together)
         rivals = filter(None, (own, *map(plans.by_device.get, option.devices), *displaced))
         plan = note(Plan(pod, content, now), attempt, option.outcome)
         return _Proposal(plan, tuple(dict.fromkeys(rivals)), option.moves)
 
-    def _repacking(self, attempt: Attempt, *, exact: bool) -> Option | None:
-        repacker, now, (at, revision, survey) = self.repacker(attempt.now), attempt.now, self._survey
+    def _repacking(self, attempt: Attempt, began: float, *, exact: bool) -> tuple[Option | None, bool]:
+        """The best moves, and whether the pod's room is coming without them. Raises `_UnreadError`."""
+        now, (at, revision, survey) = attempt.now, self._survey
+        repacker = Repacker(self._state, self.placer, now, began - RECENT)
         unchanged = now == at and revision == self._plans.moves.revision
         if exact or not (unchanged or at < now < at + SURVEYS):
             self._survey = now, self._plans.moves.revision, (survey := repacker.survey())
         # Few devices are all tried. Then the same one wins among equals as in a simulation.
-        return self.planner(attempt, NODES, rotating=len(survey) > NODES // 4).to_repack(repacker, survey)
+        option = self.planner(attempt, NODES, rotating=len(survey) > NODES // 4).to_repack(repacker, survey)
+        coming = option is not None and is_room_coming(self.placer, attempt, repacker.workloads, now)
+        if repacker.workloads.awaited and now < began + READING:
+            self._offset -= NODES
+            raise _UnreadError
+        return None if coming else option, coming
 
     def _note_help(self, pod: Pod, helps: bool) -> None:
         """The plan for new nodes depends on it."""
         self._state.pending.revision += self._plans.moves.helps.get(pod.key) != helps
         self._plans.moves.helps[pod.key] = helps
 
-    def _option(self, attempt: Attempt, planner: Planner, ahead: list[Plan]) -> Option | None:
+    def _option(self, attempt: Attempt, planner: Planner, ahead: list[Plan], began: float) -> Option | None:
         state, pod, now = self._state, attempt.pod, attempt.now
         own, mode = self._plans.by_pod.get(pod.key), state.options.lock_preemption
         evicts = mode == LockPreemption.EVICT and self.may_evict(pod, now)
         repacks = (
             state.options.repack and self.may_disrupt(pod, now) and len(self._plans.moves.active) < REPACKINGS
         )
-        closes = mode != LockPreemption.OFF and own is None and not ahead
+        closes = mode != LockPreemption.OFF and not (own or ahead or pod.meta.uid in self._plans.returning)
         if not (evicts or repacks or closes) or not may_close(attempt):
             return None
         if any(plan.content.victims for plan in ahead) or not self._has_share(attempt):
             return None
         self._offset += NODES
-        option = self._repacking(attempt, exact=evicts) if repacks else None
-        if option is None and evicts:
+        option, coming = self._repacking(attempt, began, exact=evicts) if repacks else (None, False)
+        if option is not None:
+            return option
+        if evicts and not coming:
             option = planner.to_evict(Allowance.beside_plans(state, own))
         if option is not None and option.victims:
-            return None if self._is_served_soon(pod, now) else option
+            return None if is_served_soon(self.placer, state, pod, now) else option
         return option or planner.to_close() if closes else None
-
-    def _is_served_soon(self, pod: Pod, now: float) -> bool:
-        """Whether a device only waits to settle, or was freed since the pod's turn. Raises `NotReady`."""
-        decision = self.placer.decide(pod.key, self._state.soon(now), lambda: "", 0)
-        if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
-            raise NotReady(())
-        return not isinstance(decision, Unplaced)
 
     def _begin(self, proposal: _Proposal, now: float) -> Changes:
         plan, changes = proposal.plan, Changes()
@@ -229,12 +264,14 @@ class Admission:
         if has_evicted(state, plan):
             why += f"; the pod may evict again in {self._plans.rest(pod, now):.0f} s"
             reason = reason or NoticeReason.REOPENED
+        owes = plan.repacking is not None and self._plans.moves.owed(plan.repacking)
+        first = ", first to the replacement of a moved pod" if owes else ""
         if reason is not None and not state.is_served(pod):
-            message = f"{device_names(plan)} opened again: {why}"
+            message = f"{device_names(plan)} opened again{first}: {why}"
             state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
         if pod.key in state.pending:
             state.pending.put(pod)
-        return self._plans.end(plan)
+        return self._plans.end(plan, now)
 
     def _serving(self, attempt: Attempt, planner: Planner) -> Iterator[Plan]:
         """The plans of other pods that serve this one as well."""

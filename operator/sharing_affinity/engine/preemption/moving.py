@@ -1,115 +1,121 @@
-"""The steps that only a plan that repacks has. :mod:`supervisor` has the states of all plans."""
+"""The steps that only a plan that repacks has. Each follows from its phase (`state/phases.py`)."""
 
 from __future__ import annotations
 
+from math import inf
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, live_victims
+from sharing_affinity.engine.preemption.coming_room import is_room_coming
+from sharing_affinity.engine.preemption.holders import live_victims
 from sharing_affinity.engine.preemption.outcome import Outcome
-from sharing_affinity.engine.preemption.repacker import Repacker, is_movable
+from sharing_affinity.engine.preemption.repacker import Repacker
 from sharing_affinity.engine.relocation import mover_of
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.moves import Mover, Repacking
+from sharing_affinity.engine.state.phases import Phase
 from sharing_affinity.engine.state.plans import Plan
-from sharing_affinity.engine.types import Changes
+from sharing_affinity.engine.types import Changes, Ending
+from sharing_affinity.engine.workloads.reader import RECENT, Replicas
 
 NO_ROOM: Final = "a replacement has no room on other devices"
-UNWANTED: Final = 30.0
-"""Seconds after which a controller that has made no replacement is taken to be scaled down."""
 
 
 class Moving:
-    def __init__(self, state: ClusterState, placer: Placer, plan: Plan, repacking: Repacking) -> None:
-        self._state, self._placer, self._plan, self._repacking = state, placer, plan, repacking
-        self._moves = state.plans.moves
+    """A plan at one moment."""
 
-    def follow(self, now: float) -> Changes:
-        """Note the progress, and wake the pods that it concerns."""
+    def __init__(
+        self, state: ClusterState, placer: Placer, plan: Plan, repacking: Repacking, now: float
+    ) -> None:
+        self._state, self._placer, self._plan, self._repacking = state, placer, plan, repacking
+        self._moves, self._now = state.plans.moves, now
+        self.phase = self._moves.phase(repacking, now)
+        order = plan.content.victims
+        self._victims = sorted(live_victims(state, plan), key=lambda pod: order.index(pod.meta.uid))
+
+    def follow(self) -> Changes:
+        """Restart the deadlines after a move, and wake the pods that the progress concerns."""
         plan, repacking, moves = self._plan, self._repacking, self._moves
-        if repacking.seen is None:  # a controller may have grown since the plan was stored
-            repacking.awaited = {o: max(n, len(moves.replicas.of(o))) for o, n in repacking.awaited.items()}
-        if now >= plan.evict_at and not has_evicted(self._state, plan):
-            repacking.awaited = {}
-        if now >= plan.progress_at + UNWANTED:
-            for owner in filter(self._is_done_with, moves.unplaced(repacking)):
-                del repacking.awaited[owner]
+        if self.phase in (Phase.DUE, Phase.DONE) and len(self._victims) < repacking.fewest:
+            repacking.fewest, plan.progress_at, plan.evict_at = len(self._victims), self._now, 0.0
         repacking.paused = bool(plan.problem)
         places = [(move.node, *(device for device, _ in move.holds)) for move in moves.open(repacking)]
-        begun = len(plan.content.victims) - len(self._victims())
-        if begun > repacking.done and not self.is_waiting():
-            repacking.done, plan.progress_at, plan.evict_at = begun, now, 0.0
-        seen = places, repacking.paused, moves.unplaced(repacking), moves.unbound(repacking)
-        if seen == repacking.seen:
+        news = self.phase, places, repacking.paused, [*map(moves.missing, moves.owed(repacking))]
+        if news == repacking.announced:
             return Changes()
-        repacking.seen = seen
+        repacking.announced = news
         moves.wake(repacking)
-        return self._state.plans.released(repacking.moves)
+        plans = self._state.plans
+        return plans.released(repacking.moves) if plans.owes(plan) else plans.opened(plan)
 
-    def _is_done_with(self, owner: str) -> bool:
-        """Whether a controller has no further victim, and shows no sign of a replacement."""
-        pods = self._moves.replicas.with_ending(owner)
-        return all(pod.node_name and pod.meta.uid not in self._plan.content.victims for pod in pods)
+    def overdue(self) -> Ending | None:
+        options, waited = self._state.options, self._now - self._plan.progress_at
+        if self.phase is Phase.DUE:
+            return Ending.REFUSED if waited >= options.eviction_deadline else None
+        min_ready = max(replicas.min_ready for replicas in self._moves.workloads(self._repacking))
+        return Ending.STALLED if waited >= self._plan.grace + min_ready + options.reopen_after else None
 
-    def is_waiting(self) -> bool:
-        """Whether a replacement is not ready."""
-        return bool(self._moves.unready(self._repacking))
-
-    def is_stranded(self, now: float) -> bool:
+    def is_stranded(self) -> bool:
         """Whether a replacement has had no room in two checks. At the first, it may have lacked a volume."""
-        lasts = self._plan.problem == NO_ROOM and now > self._plan.paused_at
-        return lasts and bool(self._moves.unplaced(self._repacking))
+        waits = self._plan.problem == NO_ROOM or (self._plan.problem and self.phase is Phase.OWED)
+        return bool(waits and self._now > self._plan.paused_at and self._moves.unplaced(self._repacking))
 
-    def _victims(self) -> list[Pod]:
-        order = self._plan.content.victims
-        return sorted(live_victims(self._state, self._plan), key=lambda pod: order.index(pod.meta.uid))
+    def next_victim(self) -> list[Pod]:
+        """The pod to evict if the plan passes its check. Its workloads were read after it became due."""
+        repacking, now = self._repacking, self._now
+        due_at = max(min(repacking.due_at, now), now - RECENT)
+        repacker, repacking.due_at = Repacker(self._state, self._placer, now, due_at), inf
+        if self.phase is not Phase.DUE or not repacker.is_allowed(self._victims, self._plan):
+            return []
+        repacker.objection(self._victims, self._plan.content.victims)
+        if repacker.workloads.awaited:
+            repacking.due_at = due_at
+            return []
+        return self._victims[:1]
 
-    def next_victim(self, now: float) -> list[Pod]:
-        """The pod to evict, if one may go now. The first needs budgets for all."""
-        state, replicas, victims = self._state, self._moves.replicas, self._victims()
-        if not victims or self.is_waiting() or not replicas.is_healthy(victims[0].owner_uid):
-            return []
-        if replicas.moves(victims[0].meta.namespace, now) >= state.options.repack_moves:
-            return []
-        allowance = Allowance.beside_plans(state, self._plan)
-        if not has_evicted(state, self._plan) and any(allowance.obstacle([pod]) for pod in victims):
-            return []
-        return victims[:1]
-
-    def evicts(self, victim: Pod) -> None:
-        """From now on, the plan waits for the replacement of this pod."""
-        bound = sum(bool(pod.node_name) for pod in self._moves.replicas.of(victim.owner_uid))
-        self._repacking.awaited = {victim.owner_uid: bound}
+    def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
+        """What the waiter gets, or why no pod may move now. Raises `NotReady`."""
+        outcome = self.rehearse(attempt, node)
+        if {pod.meta.uid for pod in self._victims} != self._moves.remaining(self._repacking):
+            return "the holders have changed"
+        if self.phase is not Phase.DUE:
+            return outcome
+        repacker = Repacker(self._state, self._placer, self._now)
+        if stay := repacker.objection(self._victims, self._plan.content.victims):
+            problem = f"a holder has to stay, because {stay}"
+        elif is_room_coming(self._placer, attempt, repacker.workloads, self._now):
+            problem = "the pod gets room without a move"
+        else:
+            return outcome
+        if repacker.workloads.awaited:
+            raise NotReady(())
+        return problem
 
     def rehearse(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Find places for the replacements again. Returns what the waiter gets, or why pods cannot move."""
-        state, repacking, victims = self._state, self._repacking, self._victims()
-        owners = dict(self._plan.content.replicas)
-        if not all(is_movable(pod) and pod.owner_uid in owners for pod in victims):
-            return "a holder may not be moved"
-        under_way = filter(None, map(self._stand_in, self._moves.unplaced(repacking)))
-        movers = [*under_way, *(mover_of(state, pod) for pod in victims)]
-        repacker = Repacker(state, self._placer, attempt.now)
-        moves, outcome = repacker.play(attempt, node, self._plan.content.devices, movers)
+        """Find places for the replacements again. Returns what the waiter gets, or `NO_ROOM`."""
+        content, repacker = self._plan.content, Repacker(self._state, self._placer, attempt.now, -inf)
+        under_way = filter(None, map(self._stand_in, self._moves.unplaced(self._repacking)))
+        movers = [*under_way, *map(repacker.mover, self._victims)]
+        moves, outcome = repacker.play(attempt, node, content.devices, movers, content.together)
         if moves is None:
             return NO_ROOM
-        repacking.moves = tuple(moves)
+        self._repacking.moves = tuple(moves)
         return outcome
 
-    def _stand_in(self, owner: str) -> Mover | None:
+    def _stand_in(self, replicas: Replicas) -> Mover | None:
         """The replacement that a controller has made, or else the pod that it is to replace."""
-        state, pods = self._state, self._moves.replicas.with_ending(owner)
-        for pod in pods:
+        state, victims = self._state, self._plan.content.victims
+        for pod in replicas.live:
             if pod.key in state.pending and not state.is_served(pod):
                 claims = state.claims_of(pod)
                 if len(claims) == len({entry.claim or entry.name for entry in pod.claims}):
                     return mover_of(state, pod)
-        known = [move.mover for move in self._moves.open(self._repacking)[:1]]
-        ending = (pod for pod in pods if pod.meta.deleting and pod.meta.uid in self._plan.content.victims)
-        movers = (*known, *(mover_of(state, pod) for pod in ending))
-        return next((one for one in movers if one.pod.owner_uid == owner and self._has_left(one)), None)
-
-    def _has_left(self, mover: Mover) -> bool:
-        return bool(mover.claims) and all(pod.meta.uid != mover.pod.meta.uid for pod in self._victims())
+        known = (move.mover for move in self._moves.open(self._repacking))
+        ending = (mover_of(state, p) for p in replicas.pods if p.meta.deleting and p.meta.uid in victims)
+        running = {pod.meta.uid for pod in replicas.live if pod.node_name or state.is_served(pod)}
+        left = (one for one in (*known, *ending) if one.claims and one.pod.meta.uid not in running)
+        return next((one for one in left if workload_of(one.pod) == replicas.workload), None)

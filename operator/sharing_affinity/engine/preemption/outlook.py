@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection
 
 from sharing_affinity.api import Pod
@@ -9,9 +10,11 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.preemption.admission import Admission, may_close
+from sharing_affinity.engine.preemption.coming_room import is_room_coming
 from sharing_affinity.engine.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
-from sharing_affinity.engine.relocation import Lock, loose_locks
+from sharing_affinity.engine.preemption.repacker import Repacker
+from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.plans import Plan, device_names
 from sharing_affinity.engine.types import LockPreemption, Preempting
@@ -72,6 +75,10 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     if may_close(attempt) and admission.may_disrupt(pod, attempt.now):
         repacker = admission.repacker(attempt.now)
         repacking = admission.planner(attempt, NODES).to_repack(repacker, repacker.survey())
+        if repacking is not None and is_room_coming(
+            admission.placer, attempt, repacker.workloads, attempt.now
+        ):
+            return None
     if repacking is not None:
         moves = len(repacking.moves)
         return None if state.options.repack else Cause.COULD_REPACK(device=_first(repacking), victims=moves)
@@ -84,21 +91,26 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
             return Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
     if pod.meta.uid in state.plans.evicted and not state.plans.evicts_for(pod):
         return Cause.EVICTED_IN_VAIN()
-    if closing and pod.key not in state.plans.by_pod and (devices := _spread_out(state, planner)):
-        return Cause.SPREAD_OUT(devices=devices)
+    unplanned = closing and pod.key not in state.plans.by_pod
+    if unplanned and (spread := _spread_out(state, planner, admission.repacker(attempt.now))):
+        return spread
     return Cause.COULD_CLOSE(device=_first(closing)) if closing and mode == LockPreemption.OFF else None
 
 
-def _spread_out(state: ClusterState, planner: Planner) -> int:
-    """The number of devices of the pod's drivers that replicas hold without need."""
+def _spread_out(state: ClusterState, planner: Planner, repacker: Repacker) -> Finding | None:
+    """Count the devices of the pod's drivers that replicas hold without need, and say why they stay."""
     drivers = {driver for driver, _ in planner.locks}
 
     def has_replicas(lock: Lock) -> bool:
         holders = holders_of(state, (device.id for device in lock.devices))
         return any(pod.owner for holder in holders for pod in holder.pods)
 
-    locks = (lock for lock in loose_locks(state) if lock.devices[0].id[0] in drivers)
-    return sum(lock.surplus for lock in locks if has_replicas(lock))
+    locks = [lock for lock in loose_locks(state) if lock.devices[0].id[0] in drivers and has_replicas(lock)]
+    if not (devices := sum(lock.surplus for lock in locks)):
+        return None
+    stays = (repacker.objection(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
+    usual = Counter(filter(None, stays)).most_common(1)
+    return Cause.SPREAD_OUT(devices=devices, why=f"; a holder stays because {usual[0][0]}" if usual else "")
 
 
 class _Unlimited(Allowance):

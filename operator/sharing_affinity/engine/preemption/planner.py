@@ -39,6 +39,8 @@ SEARCHES: Final = 2000
 _FULL: Final = 5
 _SETS: Final = 256
 """Combinations of devices, or of victims, to try. Up to eight, that is all of them."""
+_READS: Final = 60
+"""Controllers and templates to ask for in one search."""
 
 _NOBODY: Final = Victims()
 
@@ -72,10 +74,13 @@ class Planner:
         """The drivers and keys that the pod's requests have."""
 
     def _is_taken(self, device: DeviceId) -> bool:
-        """A device has one plan. Only a higher priority takes it over, and a closing never ends evictions."""
+        """A device has one plan. Only a higher priority takes it over, but not from a replica that may have
+        to return. A closing never ends evictions."""
+        plans = self._state.plans
         return any(
-            rival.waiter.priority >= self._pod.priority or (rival.content.victims and not self._evicts)
-            for rival in self._state.plans.rivals(self._pod, device)
+            rival.waiter.priority >= self._pod.priority
+            or (rival.content.victims and (not self._evicts or plans.owes(rival)))
+            for rival in plans.rivals(self._pod, device)
         )
 
     def _cost(
@@ -196,6 +201,8 @@ class Planner:
     def _repack_on(
         self, repacker: Repacker, survey: Survey, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost
     ) -> Option | None:
+        if len(repacker.workloads.awaited) >= _READS or self._attempt.fixed(node):
+            return None
         movers = {
             device: holders
             for device in held
@@ -207,7 +214,7 @@ class Planner:
         for devices in self._sets(list(movers)):
             moving = {mover.pod.key: mover for device in devices for mover in movers[device]}
             pods = [mover.pod for mover in moving.values()]
-            if not pods or (len(pods),) >= bound or not repacker.may_begin(pods):
+            if not pods or (len(pods),) >= bound or not repacker.is_allowed(pods):
                 continue
             if not self._needs_help(node):
                 return None
@@ -216,7 +223,9 @@ class Planner:
                 continue
             self._searches += _FULL * len(option.victims)
             chosen = [moving[pod.key] for pod in option.victims]
-            moves, outcome = repacker.play(self._attempt, node, option.devices, chosen)
+            moves, outcome = repacker.play(
+                self._attempt, node, option.devices, chosen, repacker.together(chosen)
+            )
             if moves and outcome is not None:
                 bound = (len(moves),)
                 best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))

@@ -4,7 +4,7 @@ Moves are played one after the other, as they are carried out. A replacement
 
 1. joins devices that have its lock, for the same requests as before, but none that it came from;
 2. gets a node that is as good as its old one in all that the pod states;
-3. leaves its controller with pods on two nodes, if it had that;
+3. leaves its workload with pods on two nodes, if it had that;
 4. takes the fullest device, which is the last that would be emptied in turn.
 """
 
@@ -16,7 +16,8 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import KeyMap, Node, Pod
+from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.engine.placement import packing
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.contest import Winner
@@ -24,15 +25,17 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.sample import ALL_NODES
 from sharing_affinity.engine.placement.scores import Scorer
-from sharing_affinity.engine.preemption.holders import Allowance, holders_of, live_victims
+from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
 from sharing_affinity.engine.preemption.outcome import Outcome, devices_of, without
-from sharing_affinity.engine.relocation import Lock, Relocation, loose_locks, mover_of, replaced_pods
+from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.moves import Move, Mover
-from sharing_affinity.engine.state.services import service_of
+from sharing_affinity.engine.state.plans import Plan
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.engine.workloads.reader import RECENT, Stay
+from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.nodes import static_reason
 
 _COMPARED: Final = 8
 """Nodes with room to compare for a replacement."""
@@ -45,54 +48,91 @@ def is_movable(pod: Pod) -> bool:
 
 
 class Repacker:
-    def __init__(self, state: ClusterState, placer: Placer, now: float) -> None:
-        self._state, self._placer, self._now = state, placer, now
-        self._replicas = state.plans.moves.replicas
+    """Workloads have to be read ``since`` a time, by default recently. `workloads` notes the others."""
 
-    # --- who may move ---
+    def __init__(self, state: ClusterState, placer: Placer, now: float, since: float | None = None) -> None:
+        self._state, self._placer, self._now = state, placer, now
+        self._past = state.plans.moves.past
+        self.workloads = state.workloads(now - RECENT if since is None else since)
+
+    # --- who may move: `objection` and `is_allowed` are asked when planning, and before each eviction ---
+
+    def objection(self, pods: Collection[Pod], moved: Collection[str] = ()) -> Stay | None:
+        """Why one of these pods has to stay. ``moved`` are the UIDs of the plan's victims."""
+        if not all(map(is_movable, pods)):
+            return Stay.PINNED
+        replacements = [self.workloads.replacement(pod) for pod in pods]
+        for pod, replacement in zip(pods, replacements, strict=True):
+            if isinstance(replacement, Stay):
+                return replacement
+            home, claims = self._state.nodes.get(pod.node_name), mover_of(self._state, pod).claims
+            if home is None or static_reason(replacement, home) or any(one.only_joins for one in claims):
+                return Stay.NO_RETURN
+        samples = {pod.owner_uid: pod for pod in pods}.values()
+        return next(filter(None, (self.workloads.unrest(pod, self._now, moved) for pod in samples)), None)
+
+    def is_allowed(self, pods: Collection[Pod], own: Plan | None = None) -> bool:
+        """Whether budgets, the bound for each hour, and the other plans leave room for these moves."""
+        state, moves = self._state, self._state.plans.moves
+        others = [plan for plan in state.plans.by_pod.values() if plan.repacking and plan is not own]
+        rivals = (one for one in moves.active if own is None or one is not own.repacking)
+        busy = {replicas.workload for one in rivals for replicas in moves.workloads(one)}
+        promised = Counter(pod.meta.namespace for plan in others for pod in live_victims(state, plan))
+        begun = own is not None and has_evicted(state, own)
+        allowance = Allowance(state) if begun else Allowance.beside_plans(state, own)
+        return all(
+            count + promised[name] + self._past.count(name, self._now) <= state.options.repack_moves
+            for name, count in Counter(pod.meta.namespace for pod in pods).items()
+        ) and not any(workload_of(pod) in busy or allowance.obstacle([pod]) for pod in pods)
 
     def survey(self) -> Survey:
-        """Find the devices whose holders may move. This looks at all locks of the cluster."""
+        """Find the devices whose holders may move. This looks at all locks, and reads no workload."""
         devices = ((lock, device) for lock in loose_locks(self._state) for device in lock.emptiable)
-        return {device.id: (lock, device) for lock, device in devices if self.movers(lock, device)}
+        return {device.id: (lock, device) for lock, device in devices if self._candidates(lock, device)}
 
     def movers(self, lock: Lock, device: DeviceUse) -> list[Mover]:
         """The pods to move for a device. None of them, unless all may."""
-        movers = replaced_pods(self._state, device.id) or []
-        pods = [mover.pod for mover in movers]
+        pods = self._candidates(lock, device)
+        return [] if self.objection(pods) else [*map(self.mover, pods)]
+
+    def mover(self, pod: Pod) -> Mover:
+        """Room is kept for a victim also before a new leader has read its workload."""
+        replacement = self.workloads.replacement(pod)
+        return mover_of(self._state, replacement if isinstance(replacement, Pod) else pod)
+
+    def _candidates(self, lock: Lock, device: DeviceUse) -> list[Pod]:
+        pods = evictable_pods(self._state, device.id)
         if not all(map(is_movable, pods)) or any(map(self._state.plans.is_doomed, pods)):
             return []
-        if any(device.id in self._replicas.origins.get(pod.meta.uid, ()) for pod in pods):
+        if any(device.id in self._past.origins.get(pod.meta.uid, ()) for pod in pods):
             return []  # it has returned after a move that failed
         elsewhere = {other.node for other in lock.devices if other is not device}
-        for owner in {pod.owner_uid for pod in pods}:
-            replicas = [pod for pod in self._replicas.with_ending(owner) if not pod.finished]
-            steady = all(pod.node_name and not pod.meta.deleting for pod in replicas)
-            if not (steady and self._replicas.is_healthy(owner)):
-                return []
+        for replicas in map(self.siblings, {pod.owner_uid: pod for pod in pods}.values()):
             # Rule 3, before any move is played. It is the usual reason in a cluster that is repacked.
             left = elsewhere | {pod.node_name for pod in replicas if pod not in pods}
             if len(left) < 2 <= len({pod.node_name for pod in replicas}) and "" not in left:
                 return []
-        return movers
+        return pods
 
-    def may_begin(self, pods: Collection[Pod]) -> bool:
-        """Whether budgets, the bound for each hour, and the other plans leave room for these moves."""
-        state, plans = self._state, self._state.plans
-        others = [plans.by_pod[key] for key in plans.moves.active]
-        owners = {owner for plan in others for owner, _ in plan.content.replicas}
-        busy = {service_of(pod) for owner in owners for pod in self._replicas.with_ending(owner)[:1]}
-        promised = Counter(pod.meta.namespace for plan in others for pod in live_victims(state, plan))
-        allowance = Allowance.beside_plans(state, None)
-        return all(
-            count + promised[name] + self._replicas.moves(name, self._now) <= state.options.repack_moves
-            for name, count in Counter(pod.meta.namespace for pod in pods).items()
-        ) and not any(service_of(pod) in busy or allowance.obstacle([pod]) for pod in pods)
+    def siblings(self, pod: Pod) -> list[Pod]:
+        workload = workload_of(pod)
+        pods = self.workloads.objects.pods_of(workload) if workload else []
+        return [one for one in pods if not one.meta.deleting]
 
     # --- where they go ---
 
+    def together(self, movers: Iterable[Mover]) -> tuple[str, ...]:
+        """The controllers that rule 3 does not bind, by UID. After the first move, no pod shows that."""
+        pods = {mover.pod.owner_uid: mover.pod for mover in movers}
+        return tuple(uid for uid in sorted(pods) if len({p.node_name for p in self.siblings(pods[uid])}) < 2)
+
     def play(
-        self, attempt: Attempt, node: Node, devices: Collection[DeviceId], movers: Sequence[Mover]
+        self,
+        attempt: Attempt,
+        node: Node,
+        devices: Collection[DeviceId],
+        movers: Sequence[Mover],
+        together: Collection[str],
     ) -> tuple[list[Move] | None, Outcome | None]:
         """The moves, and what the waiter then gets. Raises `Abort` and `NotReady`."""
         state = self._state
@@ -102,7 +142,7 @@ class Repacker:
                 relocation.leave(mover_of(state, pod) for pod in holder.leaving)
                 world.hold(holder.claim.meta.uid, ())
             world.count(attempt.pod, node.name)
-            moves = self.move(relocation, devices, movers, node.name)
+            moves = self.move(relocation, devices, movers, node.name, together)
             if moves is None:
                 return None, None
             world.count(attempt.pod, "")
@@ -110,29 +150,42 @@ class Repacker:
         return moves, outcome if outcome is not None and not outcome.preempted.pods else None
 
     def move(
-        self, relocation: Relocation, devices: Collection[DeviceId], movers: Iterable[Mover], node: str
+        self,
+        relocation: Relocation,
+        devices: Collection[DeviceId],
+        movers: Iterable[Mover],
+        node: str,
+        together: Collection[str],
     ) -> list[Move] | None:
         """Move pods off devices of a node. None: one has no place. Raises `Abort` and `NotReady`."""
         state, moves = self._state, []
         for mover in movers:
-            closed = {*devices, *self._replicas.origins.get(mover.pod.meta.uid, ())}
+            closed = {*devices, *self._past.origins.get(mover.pod.meta.uid, ())}
             home = state.nodes.get(state.usage.placements().get(mover.pod.key) or node)
+            had = _locks(held for claim in mover.claims for held in state.ledger.holds_of(claim.meta.uid))
             relocation.leave([mover])
             attempt = relocation.attempt(mover, partial(self._is_closed, closed))
-            if attempt is None or (winner := self._place(mover, attempt, home)) is None:
+            barred = () if mover.pod.owner_uid in together else self._last_other_node(mover.pod, home)
+            if attempt is None or (winner := self._place(mover, attempt, home, barred)) is None:
                 return None
             moves.append(relocation.arrive(mover, attempt, winner))
+            if had and _locks(moves[-1].holds) != had:
+                return None  # as after a change of the DeviceClass
         return moves
 
     def _is_closed(self, closed: Collection[DeviceId], device: DeviceId) -> bool:
         state = self._state
         return device in closed or device in state.plans.by_device or not state.ledger.occupancy(device).holds
 
-    def _place(self, mover: Mover, attempt: Attempt, home: Node | None) -> Winner | None:
-        state, pod = self._state, attempt.pod
-        where = state.usage.placements()
-        others = {where.get(other.key) for other in self._replicas.of(pod.owner_uid)} - {None}
-        barred = others - {home and home.name} if len(others) == 1 else ()
+    def _last_other_node(self, pod: Pod, home: Node | None) -> Collection[str | None]:
+        where = self._state.usage.placements()
+        others = {where.get(other.key) for other in self.siblings(pod)} - {None}
+        return others - {home and home.name} if len(others) == 1 else ()
+
+    def _place(
+        self, mover: Mover, attempt: Attempt, home: Node | None, barred: Collection[str | None]
+    ) -> Winner | None:
+        state = self._state
         choice = choose(state, attempt.reader, attempt.pod_claims)._replace(open=())
         names = (name for name, _ in choice.tiers(pack=True) if name in state.nodes and name not in barred)
         nodes = list(islice(filter(attempt.fits, map(state.nodes.__getitem__, names)), ALL_NODES))
@@ -148,6 +201,10 @@ class Repacker:
 
     def _holders(self, winner: Winner) -> int:
         return sum(len(self._state.ledger.occupancy(device).holds) for device in devices_of(winner.solution))
+
+
+def _locks(holds: Iterable[tuple[DeviceId, Hold]]) -> set[tuple[str, KeyMap]]:
+    return {(device[0], hold.keys) for device, hold in holds if hold.keys}
 
 
 def _has_same_requests(mover: Mover, attempt: Attempt, winner: Winner) -> bool:

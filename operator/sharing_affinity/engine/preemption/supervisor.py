@@ -19,11 +19,8 @@
 | any      | the waiter is bound or gone (`state/plans.py`)       | none     |           |
 | failed   | at once if nobody was evicted, or else after a rest  | none     |           |
 
-A plan that repacks is evicting, one victim at a time (:mod:`moving`). Its deadlines count from the last move:
-
-| evicting | the replacement is ready                             | evicting |           |
-| evicting | it is not, after the grace period and `reopen_after` | failed   | STALLED   |
-| evicting | it has no room, and no node or pool is away          | failed   | UNFIT     |
+A plan that repacks is evicting, one victim at a time (:mod:`moving`). Its deadlines count from the last move.
+It also fails if a replacement has no room, and no node or pool is away.
 
 Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
 stand still. The waiter of a failed plan gets an Event if pods were evicted for it, and can only close.
@@ -38,6 +35,7 @@ leader continues where the last one stopped.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import Final
@@ -54,6 +52,7 @@ from sharing_affinity.engine.preemption.outcome import carried_out, devices_of, 
 from sharing_affinity.engine.preemption.outlook import budget_against
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.phases import Phase
 from sharing_affinity.engine.state.plans import Plan
 from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import (
@@ -86,68 +85,79 @@ class Supervisor:
         self._sent: dict[PodKey, tuple[str, StoredPlan | None, float]] = {}
         """The last write of a pod's condition: resourceVersion, content and time."""
         self._endings: list[Ending] = []
+        self._checks = 0
 
     @property
     def busy(self) -> bool:
         """Whether :meth:`review` has to be called soon, also if nothing changes."""
-        return bool(self._plans.by_pod) or any(self._unstored())
+        return bool(self._plans.by_pod or self._plans.returning) or any(self._unstored())
 
     def resume(self, now: float, evaluate: Callable[[int], int]) -> None:
         """Find the places of the stored moves again, before any pod can take them."""
-        for key in self._plans.moves.active:
-            moving, node = self._moving(self._plans.by_pod[key]), self._plans.by_pod[key].content.node
-            if moving is not None and node in self._state.nodes:
-                rehearse = partial(moving.rehearse, node=self._state.nodes[node])
-                final_answer(
-                    partial(self._admission.placer.attempt, key, self._state.soon(now), rehearse), evaluate
-                )
+        for key, plan in self._plans.by_pod.items():
+            with suppress(Exception):  # the first review meets the same error, and ends the plan
+                if (moving := self._moving(plan, now)) and (node := self._state.nodes.get(plan.content.node)):
+                    rehearse, soon = partial(moving.rehearse, node=node), self._state.soon(now)
+                    final_answer(partial(self._admission.placer.attempt, key, soon, rehearse), evaluate)
 
-    def review(self, now: float) -> tuple[Review, Changes]:
-        """End the plans that have failed. Returns the requests that are due."""
-        changes, checks = Changes(), 0
+    def review(self, now: float) -> Review:
+        """End the plans that have failed, and return the requests that are due. A plan whose review raises
+        an error is ended too, so that the next review gets past it."""
+        self._checks = 0
+        self._plans.moves.refresh(now)
+        self._state.note(self._plans.end_returns(now))
         orders: list[PlanOrder] = []
         for plan in sorted(self._plans.by_pod.values(), key=lambda p: (not p.content.victims, p.check_at)):
-            served = self._state.is_served(plan.waiter)
-            if served != plan.served:
-                plan.served, plan.progress_at, plan.check_at = served, now, 0.0
-                changes |= self._plans.opened(plan)
-                plan.pause("", now)
-            if (moving := self._moving(plan)) is not None:
-                changes |= moving.follow(now)
-            outranked = self._follow_holders(plan, now)
-            if outranked and not plan.content.victims:
-                ending: Ending | None = Ending.OUTRANKED
-            else:
-                ending = self._overdue(plan, now)
-            victims: list[Pod] = []
-            if plan.stored and now >= plan.evict_at:
-                victims = moving.next_victim(now) if moving else live_victims(self._state, plan)
-            due = (victims or now >= plan.check_at) and checks < _CHECKS
-            if ending is None and not served and (due or outranked):
-                checks += 1
-                try:
-                    ending = self._check(plan, now, outranked=outranked)
-                except NotReady:
-                    continue
-                if ending is None and victims and not plan.problem and self._may_start(plan, victims):
-                    plan.evict_at = now + REPEAT
-                    orders.append(self._evictions(plan, victims))
-                    if moving is not None:
-                        moving.evicts(victims[0])
-                if moving is not None:
-                    changes |= moving.follow(now)
+            try:
+                ending = self._advance(plan, now, orders)
+            except NotReady:
+                continue
+            except Exception:
+                plan.pause("the operator had an internal error", now)
+                self._admission.rest(plan, now, evicting=bool(plan.content.victims))
+                self._state.note(self._end(plan, Ending.UNFIT, now))
+                raise
             if ending is not None:
-                changes |= self._end(plan, ending, now)
+                self._state.note(self._end(plan, ending, now))
         orders += self._stores(now)
         closings, endings, moves = self._admission.closings, tuple(self._endings), self._plans.moves
         review = Review(
             tuple(orders), closings, endings, len(self._plans.by_device), moves.moved, moves.freed
         )
         self._admission.closings, self._endings, moves.moved, moves.freed = 0, [], 0, 0
-        return review, changes
+        return review
 
-    def _moving(self, plan: Plan) -> Moving | None:
-        return Moving(self._state, self._admission.placer, plan, plan.repacking) if plan.repacking else None
+    def _advance(self, plan: Plan, now: float, orders: list[PlanOrder]) -> Ending | None:
+        """Add the evictions of a plan that are due, or say why it has to end. Raises `NotReady`."""
+        state = self._state
+        if (served := state.is_served(plan.waiter)) != plan.served:
+            plan.served, plan.progress_at, plan.check_at = served, now, 0.0
+            state.note(self._plans.opened(plan))
+            plan.pause("", now)
+        if (moving := self._moving(plan, now)) is not None:
+            state.note(moving.follow())
+        outranked = self._follow_holders(plan, now)
+        if outranked and not plan.content.victims:
+            return Ending.OUTRANKED
+        if (ending := self._overdue(plan, moving, now)) is not None or served:
+            return ending
+        victims: list[Pod] = []
+        if plan.stored and now >= plan.evict_at:
+            victims = moving.next_victim() if moving else live_victims(state, plan)
+        if not (outranked or ((victims or now >= plan.check_at) and self._checks < _CHECKS)):
+            return None
+        self._checks += 1
+        ending = self._check(plan, moving, now, outranked=outranked)
+        if ending is None and victims and not plan.problem and self._may_start(plan, victims):
+            plan.sent_at, plan.evict_at = now, now + REPEAT
+            orders.append(self._evictions(plan, victims))
+        if moving is not None:
+            state.note(moving.follow())
+        return ending
+
+    def _moving(self, plan: Plan, now: float) -> Moving | None:
+        placer = self._admission.placer
+        return Moving(self._state, placer, plan, plan.repacking, now) if plan.repacking else None
 
     def _follow_holders(self, plan: Plan, now: float) -> bool:
         """Note the progress. Returns whether a pod of higher priority has joined."""
@@ -169,40 +179,39 @@ class Supervisor:
         ]
         return not plan.served and any(pod.priority > plan.waiter.priority for pod in joined)
 
-    def _overdue(self, plan: Plan, now: float) -> Ending | None:
+    def _overdue(self, plan: Plan, moving: Moving | None, now: float) -> Ending | None:
         options, since = self._state.options, plan.content.since
         if plan.problem:
             return None
         if plan.served or not plan.content.victims:
             return Ending.STALLED if now >= plan.progress_at + options.reopen_after else None
-        if (moving := self._moving(plan)) is not None:
-            if live_victims(self._state, plan) and not moving.is_waiting():
-                return Ending.REFUSED if now >= plan.progress_at + options.eviction_deadline else None
-            return Ending.STALLED if now >= plan.progress_at + plan.grace + options.reopen_after else None
+        if moving is not None:
+            return moving.overdue()
         deadline = max(since, plan.restored_at) + options.eviction_deadline + plan.paused_for
         if now >= deadline and live_victims(self._state, plan):
             return Ending.REFUSED
         return Ending.STALLED if now >= deadline + plan.grace + options.reopen_after else None
 
-    def _check(self, plan: Plan, now: float, *, outranked: bool) -> Ending | None:
+    def _check(self, plan: Plan, moving: Moving | None, now: float, *, outranked: bool) -> Ending | None:
         """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
         state, pod, content = self._state, plan.waiter, plan.content
         evicts = state.options.lock_preemption == LockPreemption.EVICT and pod.preempts
         allowed = evicts if content.victims else state.options.lock_preemption != LockPreemption.OFF
-        moving = self._moving(plan)
         if (content.victims and content.evicted) or not (state.options.repack if moving else allowed):
             return Ending.UNFIT
         if plan.like is None and content.since > now + CHECK:
             return Ending.UNFIT
         away, told = _absence(state, plan), (plan.problem, plan.preempted)
-        problem = away or self._admission.attempt(pod.key, state.soon(now), partial(self._problem, plan))
+        problem = away or self._admission.attempt(
+            pod.key, state.soon(now), partial(self._problem, plan, moving)
+        )
         plan.pause(_UNFIT if problem is None else problem, now)
         if told != (plan.problem, plan.preempted) and pod.key in state.pending:
             state.pending.put(pod)  # its answer has changed
         if plan.problem and outranked:
             return Ending.OUTRANKED
         patient = has_evicted(state, plan) if content.victims else away and plan.like is not None
-        patient = patient and not (moving and moving.is_stranded(now))
+        patient = patient and not (moving and not away and moving.is_stranded())
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
         plan.check_at = now + (REPEAT if plan.problem or moving else CHECK)
@@ -213,15 +222,14 @@ class Supervisor:
             self._admission.offer(pod)  # a budget may allow evictions now
         return None
 
-    def _problem(self, plan: Plan, attempt: Attempt) -> str:
+    def _problem(self, plan: Plan, moving: Moving | None, attempt: Attempt) -> str:
         """Why the waiter would not get its devices. Empty: it would."""
         state, content = self._state, plan.content
         node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
         if plan.like is None and self._admission.displaced(attempt.pod, devices) != []:
             return "the namespace has closed more than its share of the devices"
-        moving = self._moving(plan)
         play = partial(carried_out, attempt, node, victims=victims, moved=moving is not None)
-        outcome = moving.rehearse(attempt, node) if moving else play(devices)
+        outcome = moving.check(attempt, node) if moving else play(devices)
         if isinstance(outcome, str):
             return outcome
         if attempt.pod.group or outcome is None:
@@ -245,21 +253,22 @@ class Supervisor:
         """Pods with a budget come first. If one is refused, the others have not been evicted in vain."""
         budgets_of = Allowance(self._state).of
         victims = sorted(victims, key=lambda pod: (not budgets_of(pod), pod.key))
-        return Evict(plan.waiter.key, tuple(Victim(*pod.key, pod.meta.uid) for pod in victims))
+        untried = [] if has_evicted(self._state, plan) else live_victims(self._state, plan)
+        return Evict(plan.waiter.key, _named(victims), _named(untried))
 
     def _end(self, plan: Plan, ending: Ending, now: float) -> Changes:
         self._endings.append(ending)
         if ending in (Ending.REFUSED, Ending.STALLED) and not plan.served:
             self._admission.rest(plan, now, evicting=False)
-        moving = self._moving(plan)
-        if ending is Ending.STALLED and moving is not None and moving.is_waiting():
+        phase = plan.repacking and self._plans.moves.phase(plan.repacking, now)
+        if ending is Ending.STALLED and phase in (Phase.ENDING, Phase.OWED, Phase.STARTING):
             self._admission.rest(plan, now, evicting=True)
             return self._admission.end(plan, now, "a replacement has not become ready", NoticeReason.REOPENED)
         if ending is Ending.REFUSED:
             self._admission.rest(plan, now, evicting=True)
             remaining = live_victims(self._state, plan)
             why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
-            if budget := budget_against(self._state, remaining[:1] if moving else remaining, plan.waiter):
+            if budget := budget_against(self._state, remaining[:1] if phase else remaining, plan.waiter):
                 why += f", and {budget} does not allow it"
             return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
         if ending is Ending.STALLED:
@@ -272,7 +281,8 @@ class Supervisor:
         """The pods whose condition differs from their plan."""
         plans = self._plans
         for pod in ({key: plan.waiter for key, plan in plans.by_pod.items()} | plans.with_condition).values():
-            wanted = plans.by_pod[pod.key].content if pod.key in plans.by_pod else None
+            plan = plans.by_pod.get(pod.key) or plans.returning.get(pod.meta.uid)
+            wanted = plan.content if plan is not None else None
             if wanted is None and pod.meta.uid in plans.evicted and not pod.node_name:
                 wanted = StoredPlan(pod.plan.since if pod.plan else 0.0, evicted=True)
             wanted = wanted if self._state.options.store_plans else None
@@ -294,6 +304,10 @@ class Supervisor:
         due = [*islice(urgent, _CHECKS), *islice(others, _STORES)]
         self._sent |= {order.pod: (order.resource_version, order.plan, now) for order in due}
         return due
+
+
+def _named(pods: list[Pod]) -> tuple[Victim, ...]:
+    return tuple(Victim(*pod.key, pod.meta.uid) for pod in pods)
 
 
 def _absence(state: ClusterState, plan: Plan) -> str:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from kubernetes_cel.memory import Memory
@@ -33,6 +34,7 @@ from sharing_affinity.api import (
     parse_taint_rule,
 )
 from sharing_affinity.api.claims import parse_held_claim
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.pod_groups import parse_pod_group
 from sharing_affinity.api.pods import counted_by
 from sharing_affinity.engine import hints
@@ -53,6 +55,8 @@ from sharing_affinity.engine.state.storage import StorageTracker
 from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
 from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey, PoolId
+from sharing_affinity.engine.workloads import objects
+from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.nodes.population import Population
 
 
@@ -127,12 +131,18 @@ class ClusterState:
         self.rederive_steps = self._claims.rederive_steps
 
         self.is_served = self._pods.is_served
-        self.plans = Plans(options, self.pools, self.ledger, self._pods, self.freed, self.notices)
 
         self.storage = StorageTracker(self.nodes, self.usage)
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
         census = self.surroundings.census
         census.version = options.kubernetes_version
+        self.workload_objects = objects.WorkloadObjects(self.pods)
+        self.workloads = partial(
+            Workloads, self.workload_objects, self.claims, self.classes, census.namespaces
+        )
+        self.plans = Plans(
+            options, self.pools, self.ledger, self._pods, self.freed, self.notices, self.workloads
+        )
         self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
         """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
@@ -158,6 +168,7 @@ class ClusterState:
             names.NODE_GROUP_KIND: self._node_groups.route,
             **self.storage.routes,
             **self.surroundings.routes,
+            **{kind: _workload_route(self.workload_objects, kind) for kind in objects.KINDS},
         }
 
     @property
@@ -220,11 +231,13 @@ class ClusterState:
         before = self.pods.get(pod.key)
         changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
         self._node_groups.follow(pod.key, pod)
+        self.workload_objects.follow(before, self.pods[pod.key])
         return changes | self.plans.follow(before, self.pods[pod.key], now)
 
     def _remove_pod(self, key: PodKey, now: float) -> Changes:
         before = self.pods.get(key)
         self._node_groups.follow(key, None)
+        self.workload_objects.follow(before, None)
         return self._pods.remove(key, now) | self.plans.follow(before, None, now)
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:
@@ -263,6 +276,18 @@ class ClusterState:
         self.classes.pop(name, None)
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(name)}))
+
+
+def _workload_route(known: objects.WorkloadObjects, kind: str) -> Route:
+    def apply(view: objects.View, _now: float) -> Changes:
+        known.views[Ref(kind, *view.meta.key)] = view
+        return Changes()
+
+    def remove(key: tuple[str, str], _now: float) -> Changes:
+        known.views.pop(Ref(kind, *key), None)
+        return Changes()
+
+    return Route(objects.parse, apply, remove)
 
 
 def _by_name(remove: Callable[[str, float], Changes]) -> Callable[[tuple[str, str], float], Changes]:

@@ -13,8 +13,9 @@ plan that does not evict is also open to:
 4. older pods of the waiter's priority;
 5. younger pods of that priority, during the first minute, unless the device is empty.
 
-If the plan repacks, the waiter itself is kept out until the last replacement is bound (:mod:`moves`). Until
-then the replacement can return if the plan fails.
+If the plan repacks, the waiter itself is kept out until the last replacement is bound (:mod:`phases`). While
+the plan owes a replica, rules 1 and 2 let no waiting pod in. If it ends then, for whatever reason, it is
+*returning*: its devices are open to that replica alone, for the grace period and `reopen_after` at most.
 
 Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
 """
@@ -32,16 +33,20 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.hints import Hints, plan_ended, room_left
 from sharing_affinity.engine.state.moves import Move, Moves, Repacking
+from sharing_affinity.engine.state.phases import Phase
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.rests import Rests
 from sharing_affinity.engine.state.services import Services
 from sharing_affinity.engine.types import Changes, Notice, Options, PodKey, PoolId, makes_plans
+from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.pools import Pool
 
 NEVER: Final = float("-inf")
 FIRST_REST: Final = 60.0
 """Seconds until a pod may evict again, unless devices open sooner."""
+IN_FLIGHT: Final = 5.0
+"""Seconds for which an ordered eviction may still show up."""
 
 
 def rank(pod: Pod) -> tuple[int, str, PodKey]:
@@ -78,6 +83,8 @@ class Plan:
     served: bool = False
     check_at: float = 0.0
     evict_at: float = 0.0
+    sent_at: float = NEVER
+    """When an eviction was ordered that the watch has not shown."""
     grace: int = 0
     """The longest grace period of a victim."""
     told: set[str] = field(default_factory=set)
@@ -105,15 +112,18 @@ class Plans:
         pods: PodTracker,
         freed: Callable[[Iterable[DeviceId]], Hints],
         notices: list[Notice],
+        workloads: Callable[[float], Workloads],
     ) -> None:
         self._options, self._ledger, self._pods, self._notices = options, ledger, pods, notices
         self._pools, self._freed = pools, freed
         self.endings = 0
         """Grows by one for each plan that ends."""
         self.enabled = makes_plans(options)
-        self.services, self.moves = Services(), Moves(pods)
+        self.services, self.moves = Services(), Moves(pods, workloads)
         self.by_pod: dict[PodKey, Plan] = {}
         self.by_device: dict[DeviceId, Plan] = {}
+        self.returning: dict[str, Plan] = {}
+        """By UID of the former waiter. These plans are in `by_device`, but not in `by_pod`."""
         self._evicting_in: dict[PoolId, list[Plan]] = {}
         self._by_victim: dict[str, Plan] = {}
         self.with_condition: dict[PodKey, Pod] = {}
@@ -126,11 +136,11 @@ class Plans:
     def rivals(self, pod: Pod, device: DeviceId) -> list[Plan]:
         """The plans of other pods that count on a device, or on its counters."""
         plan = self.by_device.get(device)
-        own = plan is not None and plan.waiter.key == pod.key
+        own = plan is not None and plan is self.by_pod.get(pod.key)
         found = [] if plan is None or own else [plan]
         evicting = self._evicting_in.get(device[:2])
         if evicting and not (own and self.evicts_for(pod)) and not self._ledger.occupancy(device).holds:
-            others = (one for one in evicting if one is not plan and one.waiter.key != pod.key)
+            others = (one for one in evicting if one is not plan and one is not self.by_pod.get(pod.key))
             found += (one for one in others if device in self._siblings(one))
         return found
 
@@ -148,12 +158,25 @@ class Plans:
         for plan in self.rivals(pod, device):
             if self._keeps_out(plan, pod, device, now):
                 return plan
-        own = self.by_pod.get(pod.key) if pod.key in self.moves.active else None
-        if own and own.repacking and device in own.content.devices and self.moves.unbound(own.repacking):
-            return own
+        own = self.by_pod.get(pod.key)
+        if own and own.repacking and device in own.content.devices:
+            return None if self.moves.phase(own.repacking, now) is Phase.DONE else own
         return None
 
+    def owes(self, plan: Plan) -> bool:
+        """Whether the devices of a plan are the way back for a replica."""
+        if plan.repacking is None or plan.content.has_failed:
+            return plan.content.has_failed
+        return bool(plan.sent_at > NEVER or self.moves.owed(plan.repacking)) and not self._has_devices(plan)
+
+    def _has_devices(self, plan: Plan) -> bool:
+        claims = {(plan.waiter.meta.namespace, entry.claim) for entry in plan.waiter.claims}
+        holds = (hold for device in plan.content.devices for hold in self._ledger.occupancy(device).holds)
+        return any((hold.namespace, hold.claim) in claims for hold in holds)
+
     def _keeps_out(self, plan: Plan, pod: Pod, device: DeviceId, now: float) -> bool:
+        if plan.repacking is not None and not pod.node_name and self.owes(plan):
+            return self.moves.goes_on(plan.repacking) or not self.moves.replaces(pod, plan.repacking)
         if pod.node_name or self.yields(plan, pod) or self._pods.is_served(plan.waiter):
             return False
         if plan.content.victims:
@@ -177,7 +200,8 @@ class Plans:
 
     def is_doomed(self, pod: Pod) -> bool:
         """Whether a pod ends anyway."""
-        return pod.meta.deleting or pod.meta.uid in self._by_victim
+        plan = self._by_victim.get(pod.meta.uid)
+        return pod.meta.deleting or (plan is not None and not plan.content.has_failed)
 
     def rest(self, pod: Pod, now: float) -> float:
         """Pods were evicted for a pod that still waits. Returns the seconds until it may evict again."""
@@ -203,26 +227,51 @@ class Plans:
             self._evicting_in.setdefault(pool, []).append(plan)
         return Changes(self._pods.expect(plan.waiter.key, plan.content.node), _pools_of(plan))
 
-    def end(self, plan: Plan) -> Changes:
+    def end(self, plan: Plan, now: float) -> Changes:
+        """Take a plan from its waiter. It may go on as a returning one."""
         del self.by_pod[plan.waiter.key]
+        self._ended[plan.waiter.meta.uid] = plan.content.since
+        changes = Changes(self._pods.expect(plan.waiter.key, "")) if plan.content.victims else Changes()
+        if plan.repacking is not None:
+            plan.content = plan.repacking.content = plan.content._replace(evicted=True)
+            pods = (pod for replicas in self.moves.workloads(plan.repacking) for pod in replicas.pods)
+            plan.progress_at, plan.grace = now, max([plan.grace, *(pod.grace for pod in pods)])
+            self.moves.wake(plan.repacking)
+            if self._is_returning(plan, now):
+                self.returning[plan.waiter.meta.uid] = plan
+                return changes | self.opened(plan) | Changes(frozenset({plan_ended(plan.like)}))
+        return changes | self._remove(plan)
+
+    def _is_returning(self, plan: Plan, now: float) -> bool:
+        if plan.repacking is None or not (self._options.repack and plan.stored) or self._has_devices(plan):
+            return False
+        # The watch may not show the last eviction yet.
+        owes = now < plan.sent_at + IN_FLIGHT or self.moves.phase(plan.repacking, now) is Phase.RETURNING
+        return owes and now < plan.progress_at + plan.grace + self._options.reopen_after
+
+    def end_returns(self, now: float) -> Changes:
+        """Open the devices whose replica is bound, unwanted or overdue."""
+        changes = Changes()
+        for uid in [uid for uid, plan in self.returning.items() if not self._is_returning(plan, now)]:
+            changes |= self._remove(self.returning.pop(uid))
+        return changes
+
+    def _remove(self, plan: Plan) -> Changes:
         for device in plan.content.devices:
             self.by_device.pop(device, None)
         for victim in plan.content.victims:
             if self._by_victim.get(victim) is plan:
                 del self._by_victim[victim]
-        self._ended[plan.waiter.meta.uid] = plan.content.since
         self.endings += 1
         changes = self.opened(plan) | Changes(frozenset({plan_ended(plan.like)}))
-        if not plan.content.victims:
-            return changes
         if plan.repacking is not None:
-            del self.moves.active[plan.waiter.key]
-            self.moves.wake(plan.repacking)
-        for pool in _pools_of(plan):
+            self.moves.active.remove(plan.repacking)
+            changes |= Changes(room_left(plan.content.node))
+        for pool in _pools_of(plan) if plan.content.victims else ():
             self._evicting_in[pool].remove(plan)
             if not self._evicting_in[pool]:
                 del self._evicting_in[pool]
-        return changes | Changes(self._pods.expect(plan.waiter.key, ""))
+        return changes
 
     def opened(self, plan: Plan) -> Changes:
         """The changes when a plan no longer keeps pods out. Only pods that can use its devices are woken."""
@@ -244,10 +293,12 @@ class Plans:
         if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
             self._tell_victim(before, now)
             if (plan := self.by_pod.get(before.key)) is not None:
-                changes = self.end(plan)
+                changes = self.end(plan, now)
             self.with_condition.pop(before.key, None)
             self.evicted.discard(before.meta.uid)
             self._ended.pop(before.meta.uid, None)
+        if self.returning:  # a standby makes no reviews
+            changes |= self.end_returns(now)
         if pod is None:
             return changes
         if pod.meta.deleting:
@@ -272,16 +323,18 @@ class Plans:
                 return changes
             if plan.repacking is not None and pod.node_name == plan.content.node and plan.told:
                 self.moves.freed += len(plan.content.devices)
-            changes = self.end(plan)
+            changes = self.end(plan, now)
             if waits and plan.stored and plan.content.victims:
                 self.rest(pod, now)  # somebody else has changed the condition
         if news is None:
             return changes
-        resumes = waits and news.devices and not any(device in self.by_device for device in news.devices)
+        free = news.devices and uid not in self.returning and self.by_device.keys().isdisjoint(news.devices)
+        resumes = free and waits and not news.has_failed
         if waits and uid not in self.evicted and (news.evicted or (news.victims and not resumes)):
             self.rest(pod, now)
-        if resumes:
-            return changes | self.begin(Plan(pod, news, progress_at=now, restored_at=now, stored=True))
+        if resumes or (free and news.replicas and plan is None):
+            changes |= self.begin(restored := Plan(pod, news, progress_at=now, restored_at=now, stored=True))
+            return changes if resumes else changes | self.end(restored, now)
         self._ended[uid] = max(news.since, self._ended.get(uid, -1.0))
         return changes
 
@@ -289,7 +342,9 @@ class Plans:
         """Replace all plans by the stored ones, for a new leader."""
         changes, told = Changes(), {key: plan.told for key, plan in self.by_pod.items()}
         for plan in tuple(self.by_pod.values()):
-            changes |= self.end(plan)
+            changes |= self.end(plan, now)
+        while self.returning:
+            changes |= self._remove(self.returning.popitem()[1])
         self._ended.clear()
         self.evicted.clear()
         self.rests.clear()
@@ -307,11 +362,12 @@ class Plans:
         if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.told:
             return
         plan.told.add(pod.meta.uid)
+        plan.sent_at = NEVER
         same = plan.waiter.meta.namespace == pod.meta.namespace
         waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
         message = f"evicted to free {device_names(plan)} for {waiter}, which has a higher priority"
         if plan.repacking is not None:
-            self.moves.replicas.note_move(pod, now)
+            self.moves.past.note(pod.meta.namespace, now)
             self.moves.moved += 1
             message = f"evicted to free {device_names(plan)} for {waiter}; its replacement has room elsewhere"
         self._notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))

@@ -9,20 +9,19 @@ from collections import Counter
 from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref, workload_of
 from sharing_affinity.api.reader import parse_time
 
 MEMORY: Final = 900.0
 """Seconds for which a service is known after its last holder."""
 _KINDS: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationController/")
 
-Service = tuple[str, str]
+Service = Ref
 
 
 def service_of(pod: Pod) -> Service | None:
-    """The controller that replaces a pod. All ReplicaSets of a Deployment count as one."""
-    if not pod.controller.startswith(_KINDS):
-        return None
-    return pod.meta.namespace, pod.controller.removesuffix(f"-{pod.labels.get('pod-template-hash')}")
+    """The workload of a pod, if that keeps its pods running."""
+    return workload_of(pod) if pod.controller.startswith(_KINDS) else None
 
 
 class Services:

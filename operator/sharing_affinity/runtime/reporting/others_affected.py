@@ -18,8 +18,8 @@ from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption.effects import summary, unconverted
-from sharing_affinity.engine.adoption.replay import Outlook, replay
-from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
+from sharing_affinity.runtime.kube import snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES
@@ -97,7 +97,11 @@ class OthersAffected:
 
         try:
             inventory = await self._ask(Engine.inventory)
-            outlook = await asyncio.to_thread(replay, inventory, parse_templates(templates), {name}, more)
+            refs = await asyncio.to_thread(controllers_to_read, inventory.pods)
+            controllers = await workloads.read(self._client, refs)
+            outlook = await asyncio.to_thread(
+                replay, inventory, parse_templates(templates), {name}, more, controllers=controllers
+            )
         except Exception:
             # The fence must not depend on this advice.
             log.exception("replay failed", driver=name)

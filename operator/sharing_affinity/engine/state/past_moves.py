@@ -1,0 +1,31 @@
+"""What repacking has done, so that it does not do too much. No move under way depends on it.
+
+All of it follows from the watch, so a standby knows it too. It ends with the process.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final
+
+from sharing_affinity.locks import DeviceId
+
+HOUR: Final = 3600.0
+
+
+class PastMoves:
+    def __init__(self) -> None:
+        self._moved: dict[str, deque[float]] = {}
+        self.origins: dict[str, frozenset[DeviceId]] = {}
+        """By UID of a replacement, the devices from which its predecessors were moved."""
+
+    def note(self, namespace: str, now: float) -> None:
+        self._moved = {name: times for name, times in self._moved.items() if times[-1] > now - HOUR}
+        times = self._moved.setdefault(namespace, deque())
+        times.append(now)
+        while times[0] <= now - HOUR:
+            times.popleft()
+
+    def count(self, namespace: str, now: float) -> int:
+        """The number of pods that were moved within the last hour."""
+        return sum(time > now - HOUR for time in self._moved.get(namespace, ()))

@@ -1,0 +1,52 @@
+"""The phase of a plan that repacks. Like a lock, it follows from the objects and is never remembered.
+
+Pods of one workload are alike. So once a victim has begun to end, the plan *owes* a replica to each of its
+workloads that has fewer bound pods than it wants.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from enum import Enum, auto
+
+from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.engine.workloads.reader import Replicas
+
+
+class Phase(Enum):
+    DUE = auto()
+    """The next victim may go, if `Repacker.objection` has none."""
+    ENDING = auto()
+    """A victim is ending, and its controller has made no replacement yet."""
+    OWED = auto()
+    """A replacement is missing, or has no node."""
+    STARTING = auto()
+    """All replicas are bound, but one is not available."""
+    RETURNING = auto()
+    """The plan has failed while it owed a replica. Its devices are kept for that replica."""
+    DONE = auto()
+    """Nothing is owed, and nobody is left to evict."""
+
+
+def phase(plan: StoredPlan, workloads: Collection[Replicas], now: float) -> Phase:
+    lacking = owed(plan, workloads)
+    if plan.has_failed:
+        return Phase.RETURNING if lacking else Phase.DONE
+    if lacking:
+        pods = [pod for replicas in lacking for pod in replicas.pods]
+        ending = any(pod.meta.deleting and pod.meta.uid in plan.victims for pod in pods)
+        return Phase.ENDING if ending and all(pod.node_name for pod in pods) else Phase.OWED
+    if not (left := remaining(plan, workloads)):
+        return Phase.DONE
+    starting = len(left) < len(plan.victims) and not all(replicas.is_whole(now) for replicas in workloads)
+    return Phase.STARTING if starting else Phase.DUE
+
+
+def remaining(plan: StoredPlan, workloads: Collection[Replicas]) -> set[str]:
+    """The UIDs of the victims that have not begun to end."""
+    return {pod.meta.uid for replicas in workloads for pod in replicas.live}.intersection(plan.victims)
+
+
+def owed(plan: StoredPlan, workloads: Collection[Replicas]) -> list[Replicas]:
+    begun = len(remaining(plan, workloads)) < len(plan.victims)
+    return [replicas for replicas in workloads if begun and not replicas.is_bound()]

@@ -1,0 +1,116 @@
+"""The controllers and ResourceClaimTemplates that are known, and the pods with claims of each workload.
+
+A cluster has many of these objects, and few matter. So they are not watched. A question notes what it lacks
+in `wanted`, the caller reads that and calls `note`, and the question is asked again. Objects of files are
+observed like all others.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Mapping
+from contextlib import suppress
+from math import inf
+from typing import Any, Final, NamedTuple
+
+from sharing_affinity.api import BadObject, Claim, Pod
+from sharing_affinity.api.claim_templates import TEMPLATE, parse_template
+from sharing_affinity.api.controllers import VERSIONS, Controller, Ref, parse_controller, workload_of
+from sharing_affinity.engine.types import PodKey
+
+KINDS: Final = (*VERSIONS, TEMPLATE)
+BY_UID: Final = "*"
+"""The kind of a `Ref` that has a UID as its name. To find that controller takes lists, so it is done once."""
+KEPT: Final = 120.0
+"""Seconds after which an object is forgotten, unless it was read again."""
+
+View = Controller | Claim
+
+
+class Answers(NamedTuple):
+    """What the API server has answered. ``failed`` has the HTTP status, or 0 without an answer."""
+
+    found: Mapping[Ref, dict[str, Any]]
+    failed: Mapping[Ref, int]
+
+
+def parse(raw: Mapping[str, Any]) -> View:
+    return parse_template(raw) if raw["kind"] == TEMPLATE else parse_controller(raw)
+
+
+class WorkloadObjects:
+    def __init__(self, pods: Mapping[PodKey, Pod]) -> None:
+        self._pods = pods
+        self._members: dict[Ref, dict[PodKey, None]] = {}
+        self._owned: dict[str, dict[PodKey, None]] = {}
+        self.views: dict[Ref, View] = {}
+        self.on_demand = False
+        """Whether the caller reads what is wanted. Otherwise, what it has not shown does not exist."""
+        self.wanted: dict[Ref, float] = {}
+        """What questions have lacked, each with the earliest time of a read that would do."""
+        self._reads: dict[Ref, tuple[float, bool]] = {}
+        """When each object was asked for, and whether it was not found."""
+        self.revision = 0
+        """Grows with each call of `note`."""
+
+    def follow(self, before: Pod | None, pod: Pod | None) -> None:
+        """A pod has changed."""
+        if before and pod and _ties(before) == _ties(pod):
+            return
+        if before is not None and before.claims and before.owner_uid:
+            _discard(self._members, workload_of(before), before.key)
+            _discard(self._owned, before.owner_uid, before.key)
+        if pod is not None and pod.claims and pod.owner_uid and (workload := workload_of(pod)):
+            self._members.setdefault(workload, {})[pod.key] = None
+            self._owned.setdefault(pod.owner_uid, {})[pod.key] = None
+
+    def pods_of(self, workload: Ref) -> list[Pod]:
+        """The pods of all revisions that have not finished."""
+        return [pod for key in self._members.get(workload, ()) if not (pod := self._pods[key]).finished]
+
+    def any_pod_of(self, owner_uid: str) -> Pod | None:
+        return next((self._pods[key] for key in self._owned.get(owner_uid, ())), None)
+
+    def ask(self, ref: Ref, since: float) -> bool:
+        """Want an object unless it was read since a time. Returns whether a read has to be awaited."""
+        read = self._reads.get(ref)
+        if ref.kind == BY_UID:
+            if read or not self.on_demand:
+                return False
+        elif ref.kind not in KINDS or (read[0] >= since if read else ref in self.views):
+            return False
+        self.wanted[ref] = max(since, self.wanted.get(ref, -inf))
+        return self.on_demand
+
+    def is_deleted(self, ref: Ref) -> bool:
+        return self._reads[ref][1] if ref in self._reads else not (self.on_demand or ref in self.views)
+
+    def most_wanted(self, count: int) -> list[Ref]:
+        """An eviction needs the newest answers, so its objects come first."""
+        return heapq.nlargest(count, self.wanted, key=self.wanted.__getitem__)
+
+    def note(self, answers: Answers, asked_at: float) -> None:
+        """Take the answers to requests that were sent after ``asked_at``."""
+        self.revision += 1
+        for ref in [ref for ref, (at, _) in self._reads.items() if at < asked_at - KEPT]:
+            del self._reads[ref]
+            self.views.pop(ref, None)
+        for ref in (*answers.found, *answers.failed):
+            self._reads[ref] = asked_at, answers.failed.get(ref) == 404
+            self.wanted.pop(ref, None)
+            self.views.pop(ref, None)
+        for ref, raw in answers.found.items():
+            with suppress(BadObject):  # it stays unknown
+                view = parse(raw)
+                named = Ref(raw["kind"], *view.meta.key)
+                self.views[named], self._reads[named] = view, self._reads[ref]
+
+
+def _ties(pod: Pod) -> object:
+    return pod.claims and (pod.owner_uid, pod.controller, pod.labels)
+
+
+def _discard(index: dict[Any, dict[PodKey, None]], group: object, pod: PodKey) -> None:
+    del index[group][pod]
+    if not index[group]:
+        del index[group]

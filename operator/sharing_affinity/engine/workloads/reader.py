@@ -1,0 +1,220 @@
+"""Says which workload a pod belongs to, whether that is whole and steady, and what would replace the pod.
+
+Replicas are counted from the pods, by the rules of their controller. Its status may be older than they are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping
+from dataclasses import replace
+from enum import StrEnum
+from functools import cached_property
+from math import inf
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Claim, DeviceClass, Pod
+from sharing_affinity.api.claim_templates import TEMPLATE, parse_templates
+from sharing_affinity.api.controllers import (
+    REVISION_HASH,
+    VERSIONS,
+    Controller,
+    Ref,
+    controller_of,
+    workload_of,
+)
+from sharing_affinity.api.extended_resources import converting, opts_out, template_named
+from sharing_affinity.api.pods import PodClaim
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.workloads import successors
+from sharing_affinity.engine.workloads.objects import BY_UID, View, WorkloadObjects
+
+RECENT: Final = 5.0
+"""Seconds for which a read serves all questions, except the last one before an eviction."""
+_GROUP_LABEL: Final = "leaderworkerset.sigs.k8s.io/name"
+
+
+class Stay(StrEnum):
+    """Why a pod stays on its devices. Other tenants read these texts, so they name nothing."""
+
+    PINNED = "it has opted out, or is no replica that may move"
+    UNKNOWN = "its controller is not known, or would not replace it"
+    GROUP = "its whole group would restart"
+    OTHER_POD = "its controller would now make a different pod"
+    OTHER_CLAIM = "its ResourceClaimTemplate is missing or has changed"
+    LACKING = "its workload lacks an available replica"
+    CHANGING = "its workload is rolling out or scaling"
+    NO_RETURN = "its replacement could not return if the move failed"
+
+
+class Lineage(NamedTuple):
+    controller: Ref
+    workload: Ref
+
+    @classmethod
+    def by_uid(cls, uid: str) -> Lineage:
+        """Stands for a controller whose name is not known."""
+        return cls(ref := Ref(BY_UID, "", uid), ref)
+
+
+class Replicas(NamedTuple):
+    """The pods of a workload, with those that are ending, and the number that it wants."""
+
+    workload: Ref
+    pods: list[Pod]
+    wanted: int
+    min_ready: int = 0
+
+    @property
+    def live(self) -> list[Pod]:
+        return [pod for pod in self.pods if not pod.meta.deleting]
+
+    def is_bound(self) -> bool:
+        return sum(bool(pod.node_name) for pod in self.live) >= self.wanted
+
+    def is_whole(self, now: float) -> bool:
+        ready = [pod for pod in self.live if pod.node_name and pod.ready]
+        if self.min_ready:
+            ready = [p for p in ready if (parse_time(p.replica.ready_since) or inf) + self.min_ready < now]
+        return len(ready) >= self.wanted
+
+
+def lineage_of(pod: Pod) -> Lineage | None:
+    controller, workload = controller_of(pod), workload_of(pod)
+    return Lineage(controller, workload) if controller and workload and controller.kind in VERSIONS else None
+
+
+def references(pod: Pod) -> Iterator[Ref]:
+    """The objects that the questions about a pod need."""
+    if (lineage := lineage_of(pod)) is not None:
+        yield from lineage
+        yield from (Ref(TEMPLATE, pod.meta.namespace, one.template) for one in pod.claims if one.template)
+
+
+class Workloads:
+    """Answers from what is known. ``awaited`` has the objects of its answers that were not read ``since``."""
+
+    def __init__(
+        self,
+        objects: WorkloadObjects,
+        claims: Mapping[tuple[str, str], Claim],
+        classes: Mapping[str, DeviceClass],
+        namespaces: Mapping[str, Mapping[str, str]],
+        since: float = -inf,
+    ) -> None:
+        self.objects, self._since = objects, since
+        self._claims, self._classes, self._namespaces = claims, classes, namespaces
+        self.awaited: set[Ref] = set()
+
+    def _view(self, ref: Ref) -> View | None:
+        if self.objects.ask(ref, self._since):
+            self.awaited.add(ref)
+        return self.objects.views.get(ref)
+
+    def _controller(self, ref: Ref | None) -> Controller | None:
+        return view if ref is not None and isinstance(view := self._view(ref), Controller) else None
+
+    # --- the workload ---
+
+    def lineage(self, owner_uid: str) -> Lineage | None:
+        """Find a controller by its UID, which is all that a stored plan has."""
+        if (pod := self.objects.any_pod_of(owner_uid)) is not None:
+            return lineage_of(pod)
+        for ref, view in self.objects.views.items():
+            if isinstance(view, Controller) and view.meta.uid == owner_uid:
+                return Lineage(ref, view.parent or ref)
+        return None
+
+    def _top(self, lineage: Lineage) -> Ref:
+        controller = self._controller(lineage.controller)
+        return lineage.workload if controller is None else controller.parent or lineage.controller
+
+    def replicas(self, lineage: Lineage, had: int) -> Replicas:
+        """A workload that cannot be read is taken to want as many pods as it ``had``."""
+        pods, ref = self.objects.pods_of(lineage.workload), self._top(lineage)
+        if (top := self._controller(ref)) is not None:
+            return Replicas(lineage.workload, pods, top.replicas, top.min_ready)
+        orphans = sum(not pod.meta.deleting for pod in pods)
+        return Replicas(lineage.workload, pods, orphans if self.objects.is_deleted(ref) else had)
+
+    def unrest(self, pod: Pod, now: float, moved: Container[str] = ()) -> Stay | None:
+        """Why a pod's workload is not whole and steady. The pods with the UIDs in ``moved`` may be ending."""
+        lineage, controller = lineage_of(pod), self._maker(pod)
+        if lineage is None or controller is None or (top := self._controller(self._top(lineage))) is None:
+            return Stay.UNKNOWN
+        replicas = self.replicas(lineage, 0)
+        if not replicas.is_whole(now):
+            return Stay.LACKING
+        pods = [one for one in replicas.pods if not (one.meta.deleting and one.meta.uid in moved)]
+        revisions = {(one.owner_uid, one.labels.get(REVISION_HASH)) for one in pods}
+        current = top.observed and top.digest == controller.digest and len(revisions) == 1
+        return None if current and len(pods) == replicas.wanted else Stay.CHANGING
+
+    def rollout(self, pod: Pod) -> Replicas | None:
+        """The pods of a Deployment that is rolling, with the number that it keeps available."""
+        if (workload := workload_of(pod)) is None:
+            return None
+        pods = self.objects.pods_of(workload)
+        if len({one.owner_uid for one in pods if not one.meta.deleting}) < 2:
+            return None
+        if (top := self._controller(workload)) is None:
+            return Replicas(workload, pods, 0)
+        return None if top.min_available is None else Replicas(workload, pods, top.min_available)
+
+    # --- the next pod ---
+
+    @cached_property
+    def converting(self) -> successors.Converting:
+        return converting(self._classes.values())
+
+    def _maker(self, pod: Pod) -> Controller | None:
+        """The controller that would replace a pod. In files, either of them may lack the UID."""
+        controller = self._controller(controller_of(pod))
+        if controller is None or not controller.replicas:
+            return None
+        comparable = controller.meta.uid and pod.owner_uid and "/" not in pod.owner_uid
+        return None if comparable and controller.meta.uid != pod.owner_uid else controller
+
+    def successor(self, pod: Pod, held: Claim | None = None) -> Pod:
+        """The pod that would be made now (:mod:`successors`). Without a controller, it is made as before."""
+        exempt = opts_out(pod.labels, self._namespaces.get(pod.meta.namespace, {}))
+        classes = {} if exempt else self.converting
+        if (controller := self._maker(pod)) is not None:
+            pod = successors.from_template(pod, controller, classes)
+        return successors.converted(pod, classes, held) if pod.scheduled else pod
+
+    def templates(self, namespace: str, name: str) -> list[Claim]:
+        """The claim of a stored template, and then that of the template that the operator would write."""
+        stored = self._view(Ref(TEMPLATE, namespace, name))
+        written = parse_templates(filter(None, [template_named(namespace, name, self.converting)]))
+        return [stored, *written] if isinstance(stored, Claim) else written
+
+    def replacement(self, pod: Pod) -> Pod | Stay:
+        """The successor of a pod, if it would be alike and get equal claims."""
+        if pod.group or _GROUP_LABEL in pod.labels:
+            return Stay.GROUP
+        for ref in references(pod) if self.objects.on_demand else ():
+            self._view(ref)  # so that one round of reads is enough
+        if (controller := self._maker(pod)) is None or controller.template.node_name:
+            return Stay.UNKNOWN
+        outdated = controller.revision not in (None, *pod.labels.items()) or not controller.observed
+        if (outdated and controller.kind == "StatefulSet") or self.successor(pod) != pod:
+            return Stay.OTHER_POD
+        if not all(self._gets_again(pod, entry) for entry in pod.claims):
+            return Stay.OTHER_CLAIM
+        if successors.is_as_made(pod, controller):
+            return pod
+        return replace(pod, tolerations=controller.template.tolerations)  # others may be added by hand
+
+    def _gets_again(self, pod: Pod, entry: PodClaim) -> bool:
+        if (claim := self._claims.get((pod.meta.namespace, entry.claim))) is None:
+            return entry.not_needed
+        if not entry.generated:
+            return not (claim.owner_pod or claim.meta.deleting)
+        made = self.templates(pod.meta.namespace, entry.template)
+        return bool(made) and all(_asks(one) == _asks(claim) and not one.meta.deleting for one in made)
+
+
+def _asks(claim: Claim) -> object:
+    configs = [(config.requests, config.driver, config.parameters) for config in claim.configs]
+    strategy = claim.only_joins, claim.unknown_strategy
+    return claim.requests, claim.constraints, configs, strategy, claim.unsupported

@@ -1,0 +1,105 @@
+"""The pod that a controller would make now, in place of one that runs.
+
+A new pod is its template plus what admission adds, such as sidecars and tolerations. Only the running pod
+shows these additions. So the successor is that pod, with all that the template asks for beyond it. Our own
+policy for extended resources is played.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import Claim, DeviceClass, Pod, names
+from sharing_affinity.api.affinity import NO_PREFERENCES
+from sharing_affinity.api.controllers import Controller
+from sharing_affinity.api.extended_resources import Shape, resources_of, shape_of
+from sharing_affinity.api.pods import PodClaim
+from sharing_affinity.api.resources import Amounts
+
+Converting = Mapping[str, DeviceClass]
+"""The classes whose extended resources become claims for this pod, by name."""
+_RULES: Final = ("host_ports", "pod_affinity", "pod_anti_affinity", "spread", "volumes")
+
+
+def is_as_made(pod: Pod, controller: Controller) -> bool:
+    """Whether a pod certainly differs from the present template only by admission."""
+    return (
+        pod.replica.unchanged
+        and controller.revision is not None
+        and controller.revision in pod.labels.items()
+    )
+
+
+def from_template(pod: Pod, controller: Controller, classes: Converting) -> Pod:
+    """Identity, node and status stay those of ``pod``. So the result equals it if nothing would change."""
+    template, as_made = controller.template, is_as_made(pod, controller)
+    claims = tuple(_claims(pod, template, classes, as_made=as_made))
+    shapes = filter(None, (shape_of(entry.template) for entry in claims))
+    claimed = {r for s in shapes if s.device_class in classes for r in resources_of(classes[s.device_class])}
+    requests = {name: amount for name, amount in _requests(pod, template).items() if name not in claimed}
+    pod = replace(pod, claims=claims, requests=requests, gates=template.gates)
+    return pod if as_made else _with_rules_of(template, pod)
+
+
+def _claims(pod: Pod, template: Pod, classes: Converting, *, as_made: bool) -> Iterator[PodClaim]:
+    stated = {entry.name: entry for entry in template.claims}
+    for entry in pod.claims:
+        if (new := stated.pop(entry.name, None)) is not None:
+            yield replace(entry, template=new.template) if new.generated and entry.generated else new
+        elif (shape := shape_of(entry.template)) is not None:
+            resources = resources_of(classes[shape.device_class]) if shape.device_class in classes else ()
+            asked = sum(template.requests.get(name, 0) for name in resources)
+            if resources and (as_made or asked == sum(shape.counts)):
+                yield entry
+        elif as_made:
+            yield entry
+    yield from stated.values()
+
+
+def _requests(pod: Pod, template: Pod) -> Amounts:
+    """Containers are compared one by one, because an injected sidecar can hide a resize in the sum."""
+    total, running = dict(pod.requests), {one.name: one.requests for one in pod.replica.containers}
+    for container in (one for one in template.replica.containers if one.name in running):
+        for name, amount in container.requests.items():
+            if (more := amount - running[container.name].get(name, 0)) > 0:
+                total[name] = total.get(name, 0) + more
+    return total | {name: amount for name, amount in template.requests.items() if amount > total.get(name, 0)}
+
+
+def _with_rules_of(template: Pod, pod: Pod) -> Pod:
+    for field in _RULES:
+        has = getattr(pod, field)
+        if more := tuple(rule for rule in getattr(template, field) if rule not in has):
+            pod = replace(pod, **{field: has + more})
+    images = {(one.name, one.image) for one in pod.replica.containers}
+    same_images = all((one.name, one.image) in images for one in template.replica.containers)
+    return replace(
+        pod,
+        labels={**pod.labels, **template.labels},
+        node_selector={**pod.node_selector, **template.node_selector},
+        node_affinity=template.node_affinity or pod.node_affinity,
+        preferences=pod.preferences if template.preferences == NO_PREFERENCES else template.preferences,
+        scheduler=pod.scheduler if template.scheduler == names.DEFAULT_SCHEDULER else template.scheduler,
+        features=pod.features | template.features,
+        group=template.group or pod.group,
+        replica=pod.replica if same_images else template.replica,
+    )
+
+
+def converted(pod: Pod, classes: Converting, held: Claim | None) -> Pod:
+    """Replace extended resources with claims. ``held`` is the claim that kube-scheduler has made for them.
+
+    The new entries name it, as the one that the successor gives up.
+    """
+    specs = [request.exactly for request in held.requests if request.exactly] if held else []
+    for name, device_class in classes.items():
+        rest = {r: amount for r, amount in pod.requests.items() if r not in resources_of(device_class)}
+        # A view has only the sum of the containers, so that has to do for a pod of a device plugin.
+        total = sum(pod.requests.values()) - sum(rest.values())
+        shape = Shape(name, tuple(spec.count for spec in specs if spec.device_class == name) or (total,))
+        if total and shape.is_possible:
+            entry = PodClaim(shape.name, held.meta.name if held else "", True, template=shape.name)
+            pod = replace(pod, requests=rest, claims=(*pod.claims, entry))
+    return pod

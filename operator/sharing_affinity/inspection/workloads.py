@@ -1,0 +1,39 @@
+"""Gets the controllers and templates that a command needs to say which pods can leave their devices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from sharing_affinity.api.extended_resources import shape_of
+from sharing_affinity.api.keys import some
+from sharing_affinity.engine.relocation import loose_among
+from sharing_affinity.engine.workloads.reader import references
+from sharing_affinity.inspection.simulation import Simulation
+from sharing_affinity.runtime.kube import workloads
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.kinds import Kind
+
+
+async def read(client: Client, simulation: Simulation) -> list[Kind]:
+    """Read those of stored plans, and of the devices that could be emptied. Returns the unreadable kinds."""
+    engine, reader = simulation.engine, simulation.engine.workloads
+    locks = loose_among(engine.device_uses(engine.affinity_pools()))
+    holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
+    holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
+    for pod in {pod.owner_uid: pod for pod in simulation.pods.values()}.values() if holders else ():
+        reader.rollout(pod)
+    refs = [
+        *reader.objects.wanted,
+        *(ref for key in holders for ref in references(simulation.every_pod[key])),
+    ]
+    answers = await workloads.read(client, refs)
+    reader.objects.note(answers, float("inf"))  # a command reads once
+    return workloads.unread(answers)
+
+
+def missing(simulation: Simulation) -> Iterator[str]:
+    """Warn of the objects that the answer has lacked."""
+    objects = simulation.engine.workloads.objects
+    # The operator makes the templates of extended resources itself.
+    if names := sorted(str(ref) for ref in objects.wanted if not shape_of(ref.name)):
+        yield f"pods stay on their devices, because these objects are not known: {some(names)}"

@@ -1,0 +1,68 @@
+"""Tells an operator with ``--lock-preemption=evict`` or ``--repack`` whether it has the rights for that.
+
+Otherwise a missing right would show only when an important pod waits. It stops nothing else, and it can be
+granted or taken away while the operator runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final, NamedTuple
+
+import structlog
+
+from sharing_affinity.runtime import preflight
+from sharing_affinity.runtime.kube import workloads
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+
+
+class Right(NamedTuple):
+    """``name`` stands for the permissions in the leader's report. ``loss`` says what happens without them."""
+
+    name: str
+    permissions: tuple[preflight.Permission, ...]
+    purpose: str
+    loss: str
+    remedy: str
+
+
+EVICTION: Final = Right(
+    "create pods/eviction",
+    (("create", "", "v1", "pods", "eviction"),),
+    "evict",
+    "evictions will fail",
+    "set the Helm value operator.lockPreemption=evict, or apply manifests/overlays/evict; "
+    "for repacking, operator.repack=true or manifests/overlays/repack",
+)
+_MOVED: Final = [kind for name, kind in workloads.KINDS.items() if name not in ("DaemonSet", "Job")]
+WORKLOADS: Final = Right(
+    f"get {', '.join(kind.plural for kind in _MOVED)}",
+    tuple(("get", *kind.group_version.rpartition("/")[::2], kind.plural, "") for kind in _MOVED),
+    "read workloads",
+    "repacking moves no pod whose workload it cannot read",
+    "apply the ClusterRole of the operator's version",
+)
+_WHILE_MISSING: Final = 5.0
+_WHILE_GRANTED: Final = 60.0
+"""Seconds between two questions."""
+
+log = structlog.get_logger("preemption")
+
+
+async def follow(client: Client, right: Right, missing: set[str]) -> None:
+    """Keep the name of a right in ``missing`` while it lacks, and log the changes, until cancelled."""
+    while True:
+        try:
+            lacking = await preflight.missing_permissions(client, right.permissions)
+        except (ApiError, NoAnswerError) as error:
+            log.debug("cannot check a permission", permission=right.name, problem=str(error))
+            await asyncio.sleep(_WHILE_MISSING)
+            continue
+        if lacking and right.name not in missing:
+            log.warning(right.loss, problem="; ".join(lacking), remedy=right.remedy)
+            missing.add(right.name)
+        elif right.name in missing and not lacking:
+            log.info(f"the permission to {right.purpose} was granted")
+            missing.remove(right.name)
+        await asyncio.sleep(_WHILE_MISSING if lacking else _WHILE_GRANTED)
