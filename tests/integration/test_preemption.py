@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
 import pytest
 from harness.faults import FaultProxy, Rule
 from harness.operator import MERGE, QUICK_LEASE, command, eventually, running
 from harness.priorities import cluster_with_priorities, contest
+
+from e2e.errors import ApiError
+from sharing_affinity.runtime.kube.evictions import eviction
 
 pytestmark = pytest.mark.integration
 
@@ -128,6 +133,72 @@ def test_refused_evictions_end_at_the_deadline_and_nobody_is_deleted(installed, 
         assert operator.metric("reopenings_total", 'reason="refused"') == 1
     assert refusing.hits > 1
     assert "deletionTimestamp" not in stage.get_pod("holder")["metadata"]
+
+
+@contextmanager
+def refusing_to_evict(stage, pod):
+    """An admission policy protects the pod. Its message says whether it saw a dry run."""
+    base, name = "/apis/admissionregistration.k8s.io/v1", stage.namespace
+    rule = {
+        "apiGroups": [""],
+        "apiVersions": ["v1"],
+        "operations": ["CREATE"],
+        "resources": ["pods/eviction"],
+    }
+    check = {
+        "expression": f"request.namespace != '{stage.namespace}' || request.name != '{pod}'",
+        "messageExpression": "request.dryRun ? 'protected from a dry run' : 'protected from an eviction'",
+    }
+    specs = {
+        "validatingadmissionpolicies": {
+            "matchConstraints": {"resourceRules": [rule]},
+            "validations": [check],
+        },
+        "validatingadmissionpolicybindings": {"policyName": name, "validationActions": ["Deny"]},
+    }
+    path, body = eviction(stage.namespace, pod, stage.get_pod(pod)["metadata"]["uid"])
+
+    def refuses():
+        try:
+            stage.cluster.request("POST", f"{path}?dryRun=All", body)
+        except ApiError as error:
+            return "protected" in str(error)
+        return False
+
+    for plural, spec in specs.items():
+        stage.cluster.request("POST", f"{base}/{plural}", {"metadata": {"name": name}, "spec": spec})
+    try:
+        eventually("the policy", refuses)
+        yield
+    finally:
+        for plural in specs:
+            stage.cluster.request("DELETE", f"{base}/{plural}/{name}")
+
+
+@pytest.mark.parametrize("protected", ["a1", "a2"])
+def test_no_holder_is_evicted_while_admission_protects_one(protected, stage, operate):
+    one_nic(stage)
+    budget = {"minAvailable": 0, "selector": {"matchLabels": {"app": "web"}}}
+    path = f"/apis/policy/v1/namespaces/{stage.namespace}/poddisruptionbudgets/web"
+
+    def stored():
+        return stage.cluster.request("GET", path), stage.pods("web")
+
+    with operate("evict") as operator:
+        stage.hold("a", "a1", "a2", app="web")
+        stage.create("policy/v1", "poddisruptionbudgets", "web", spec=budget)
+        eventually("the budget", lambda: stored()[0]["status"]["disruptionsAllowed"] == 2)
+        with refusing_to_evict(stage, protected):
+            before = stored()
+            stage.add("urgent", "w", 100)
+            eventually("two rounds", lambda: operator.metric("evictions_total", 'outcome="failed"') >= 2)
+            assert stored() == before, "a dry run sets no condition, and uses no budget"
+            assert operator.metric("evictions_total", 'outcome="evicted"') == 0
+            eventually("the warning", lambda: operator.said("protected from a dry run"))
+            assert not operator.said("protected from an eviction")
+        stage.until_bound("urgent")
+        assert stage.evicted == {"a1", "a2"}
+        assert operator.metric("evictions_total", 'outcome="evicted"') == 2
 
 
 def test_evict_without_pod_conditions_is_refused_at_start(installed):
