@@ -134,6 +134,7 @@ class _Loader:
 
     def _prepare_preemption(self, now: float) -> None:
         if makes_plans(self._engine.options):
+            self._pods = [preemption.ending(pod, now, EPOCH) for pod in self._pods]
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
         if uses_evictions(self._engine.options):

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.reader import format_time, parse_time
 from sharing_affinity.api.reasons import PREEMPTION
 from sharing_affinity.engine import Applied, Engine, Options, PodKey
 from sharing_affinity.engine.types import LockPreemption, Preempting
@@ -31,6 +32,14 @@ def moved(pod: Pod, real_now: float, now: float) -> Pod:
         return pod
     age = max(real_now - pod.plan.since, 0.0)
     return replace(pod, plan=pod.plan._replace(since=max(now - age, 0.0)))
+
+
+def ending(pod: Pod, real_now: float, now: float) -> Pod:
+    """The pod with a grace period that is as overdue at ``now`` as it really is. Files have no real time."""
+    if (end := parse_time(pod.meta.deletion_time)) is None:
+        return pod
+    overdue = min(max(real_now - end, 0.0), now)
+    return replace(pod, meta=replace(pod.meta, deletion_time=format_time(now - overdue)))
 
 
 def pod_fields(key: PodKey) -> JSON:

@@ -207,6 +207,14 @@ def test_a_converted_pod_moves_only_while_its_class_converts(cli, label, outcome
     assert dump.outcome(cli) == outcome
 
 
+@pytest.mark.parametrize(("deleted", "moves"), [(None, 1), ("2020-01-01T00:00:00Z", 0)])
+def test_nothing_moves_for_a_pod_whose_device_is_being_freed(cli, deleted, moves):
+    dump, (claim, pod) = Dump("Deployment"), holder("old", "B", "c/eth1", controller=False)
+    pod["metadata"]["deletionTimestamp"] = deleted
+    dump.objects += [*o.equipped("c", "eth1"), claim, pod]
+    assert dump.outcome(cli)[0] == moves
+
+
 @pytest.mark.parametrize(("unavailable", "moves"), [(1, 0), (0, 1)])
 def test_pods_move_for_a_rollout_only_if_it_cannot_go_on_by_itself(cli, unavailable, moves):
     dump = Dump("Deployment")
