@@ -218,6 +218,7 @@ class Engine:
 
     def resume_plans(self, now: float) -> None:
         """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""
+        self._state.workload_objects.wanted.clear()  # of questions in the middle of the first lists
         self._note(self._state.plans.take_over(now))
         self._supervisor.resume(now, self.extract)
         self._state.pending.take_over(now)

@@ -375,8 +375,11 @@ class Controller:
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
             result.review = self._plan_turns.take(engine, now)
-            result.wants_workloads = engine.options.repack and bool(engine.workloads.objects.wanted)
             result.remaining = engine.extract(0)
+        wanted = engine.workloads.objects.wanted
+        if not (orders.decide and engine.options.repack):
+            wanted.clear()  # nobody reads them
+        result.wants_workloads = bool(wanted)
         if orders.shown is not None:
             result.shown = orders.shown.look_up(engine, self._clock() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
