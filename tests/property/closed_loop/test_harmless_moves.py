@@ -70,6 +70,15 @@ def test_the_replacement_gets_its_old_device_before_any_waiter(controller, resta
     assert not any(row.closed_for for table in cluster.engine.lock_table() for row in table.devices)
 
 
+def test_a_replacement_that_can_return_evicts_nobody():
+    cluster = pair(mode="evict", priority=100, grace=35, wants=(Want("a", 3),))
+    cluster.add_node("a")
+    start(cluster, Ask("batch", (Want("b"),)))
+    start(cluster, WAITER)
+    cluster.cordon(TARGET)
+    assert (outcome(cluster), len(done(cluster, "evict"))) == ((1, ["waiter"]), 1)
+
+
 def test_the_old_device_is_kept_also_if_the_waiter_is_deleted():
     cluster = pair(controller="StatefulSet", grace=25)
     start(cluster, WAITER)

@@ -2,7 +2,7 @@
 
 1. Pods are planned for in the order of the queue, apart from decisions: a plan takes far longer.
 2. Equal pods have one plan together. So have pods with equal keys that can follow the first onto its device.
-3. Members of a PodGroup, and claims that only join locks, have none.
+3. Members of a PodGroup, claims that only join locks, and replacements of moved pods have none.
 4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
    pod displaces the closings for pods of its namespace that are behind it.
 5. Nobody is evicted for a pod that gets a device in a moment anyway. Nobody moves for a pod whose room is
@@ -232,7 +232,7 @@ class Admission:
             state.options.repack and self.may_disrupt(pod, now) and len(self._plans.moves.active) < REPACKINGS
         )
         closes = mode != LockPreemption.OFF and not (own or ahead or pod.meta.uid in self._plans.returning)
-        if not (evicts or repacks or closes) or not may_close(attempt):
+        if not (evicts or repacks or closes) or not may_close(attempt) or self._plans.moves.place_of(pod):
             return None
         if any(plan.content.victims for plan in ahead) or not self._has_share(attempt):
             return None

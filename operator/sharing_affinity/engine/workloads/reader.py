@@ -129,12 +129,12 @@ class Workloads:
         return lineage.workload if controller is None else controller.parent or lineage.controller
 
     def replicas(self, lineage: Lineage, had: int) -> Replicas:
-        """A workload that cannot be read is taken to want as many pods as it ``had``."""
+        """A workload that cannot be read is taken to want its pods, and at least as many as it ``had``."""
         pods, ref = self.objects.pods_of(lineage.workload), self._top(lineage)
         if (top := self._controller(ref)) is not None:
             return Replicas(lineage.workload, pods, top.replicas, top.min_ready)
-        orphans = sum(not pod.meta.deleting for pod in pods)
-        return Replicas(lineage.workload, pods, orphans if self.objects.is_deleted(ref) else had)
+        live = sum(not pod.meta.deleting for pod in pods)
+        return Replicas(lineage.workload, pods, live if self.objects.is_deleted(ref) else max(live, had))
 
     def unrest(self, pod: Pod, now: float, moved: Container[str] = ()) -> Stay | None:
         """Why a pod's workload is not whole and steady. The pods with the UIDs in ``moved`` may be ending."""
