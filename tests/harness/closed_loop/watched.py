@@ -100,6 +100,7 @@ class Watched(Reading):
     def obey(self, order):
         plan = self.plan_of(order.pod[1]) if isinstance(order, Evict) else None
         if plan is None or not plan.repacks:
+            self.hits += [self.asks_of[victim.name] for victim in order.victims] if plan else []
             return super().obey(order)
         (victim,) = (victim.name for victim in order.victims)
         ask, nodes = self.asks_of[victim], self.nodes_of(self.asks_of[victim])
