@@ -155,18 +155,21 @@ rules:
   - daemonsets
   verbs:
   - get
+  - list
 - apiGroups:
   - ''
   resources:
   - replicationcontrollers
   verbs:
   - get
+  - list
 - apiGroups:
   - batch
   resources:
   - jobs
   verbs:
   - get
+  - list
 - apiGroups:
   - ''
   resources:
@@ -257,12 +260,6 @@ rules:
   - validatingwebhookconfigurations
   verbs:
   - get
-- apiGroups:
-  - apps
-  resources:
-  - deployments
-  verbs:
-  - list
 - apiGroups:
   - karpenter.sh
   resources:
@@ -637,24 +634,28 @@ rules:
   - daemonsets
   verbs:
   - get
+  - list
 - apiGroups:
   - ''
   resources:
   - replicationcontrollers
   verbs:
   - get
+  - list
 - apiGroups:
   - batch
   resources:
   - jobs
   verbs:
   - get
+  - list
 - apiGroups:
   - resource.k8s.io
   resources:
   - resourceclaimtemplates
   verbs:
   - get
+  - list
 - apiGroups:
   - rbac.authorization.k8s.io
   resourceNames:
