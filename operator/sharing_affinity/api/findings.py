@@ -372,7 +372,7 @@ class Cause(Enum):
     SPREAD_OUT = (
         "replicas are spread over {devices} more device(s) than they need, but repacking cannot free one for "
         "this pod now{why}",
-        "`kubectl sharing-affinity capacity` names drains that would help; with a lower --spread-devices, "
+        "`kubectl sharing-affinity capacity` says whether a drain would help; with a lower --spread-devices, "
         "new services lock fewer devices",
         Actor.ADMINISTRATOR,
     )

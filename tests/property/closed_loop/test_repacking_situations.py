@@ -180,7 +180,8 @@ def test_an_operator_without_repacking_ends_a_stored_plan_that_repacks():
 def test_the_waiter_and_the_victim_are_told():
     cluster = spread(WEB._replace(grace=25))
     (waiter,) = start(cluster, WAITER)
-    told = cluster.engine.decide(("default", waiter), cluster.now, str)
+    told = cluster.engine.explain(("default", waiter), cluster.now)
+    assert told.advice is None
     assert (told.outlook.cause, dict(told.outlook.names)["victims"]) == (Cause.AWAITS_MOVES, "2")
     assert [text.partition("; ")[2] for _, _, text in cluster.events] == [
         "its replacement has room elsewhere"

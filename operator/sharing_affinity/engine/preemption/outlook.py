@@ -67,6 +67,8 @@ def budget_against(state: ClusterState, victims: Collection[Pod], waiter: Pod) -
 def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     """Say which setting would help a pod, or what keeps it from closing a device or from evicting."""
     state, pod = attempt.state, attempt.pod
+    if (own := state.plans.by_pod.get(pod.key)) is not None and own.repacking is not None:
+        return None
     mode, planner = state.options.lock_preemption, admission.planner(attempt, 1)  # any plan shows enough
     closing = planner.to_close() if may_close(attempt) else None
     if closing and pod.key not in state.plans.by_pod and admission.displaced(pod, closing.devices) is None:

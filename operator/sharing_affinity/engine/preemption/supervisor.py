@@ -263,7 +263,8 @@ class Supervisor:
         phase = plan.repacking and self._plans.moves.phase(plan.repacking, now)
         if ending is Ending.STALLED and phase in (Phase.ENDING, Phase.OWED, Phase.STARTING):
             self._admission.rest(plan, now, evicting=True)
-            return self._admission.end(plan, now, "a replacement has not become ready", NoticeReason.REOPENED)
+            lacks = "has not become ready" if phase is Phase.STARTING else "is missing, or has no node"
+            return self._admission.end(plan, now, f"a replacement {lacks}", NoticeReason.REOPENED)
         if ending is Ending.REFUSED:
             self._admission.rest(plan, now, evicting=True)
             remaining = live_victims(self._state, plan)
