@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.meta import ObjectMeta, read_meta
-from sharing_affinity.api.pods import Pod, parse_pod
+from sharing_affinity.api.pods import Pod, forbids_moves, parse_pod
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.replicas import read_replica
 
@@ -117,8 +117,9 @@ def _pod(template: Reader, meta: ObjectMeta) -> Pod:
     labels = template.obj("metadata").text_map("labels")
     metadata = {"namespace": meta.namespace, "name": meta.name, "labels": labels}
     raw = {"metadata": metadata, "spec": template.obj("spec").data}
+    stays = forbids_moves(template.obj("metadata").obj("annotations").data)
     try:
-        return replace(parse_pod(raw), replica=read_replica(Reader.document_of(raw, "Pod")))
+        return replace(parse_pod(raw), stays=stays, replica=read_replica(Reader.document_of(raw, "Pod")))
     except BadObject as error:
         raise template.fail(error.path, error.problem) from None
 

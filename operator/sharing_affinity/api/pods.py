@@ -192,9 +192,13 @@ def parse_pod(raw: object) -> Pod:
         ready=ready,
         evicted=evicted,
         owner_uid=owner_uid,
-        stays=bool(annotations) and any(annotations.get(key, may) != may for key, may in _MAY_MOVE.items()),
+        stays=bool(annotations) and forbids_moves(annotations),
         replica=read_replica(root) if controller and spec.has("resourceClaims") else NO_REPLICA,
     )
+
+
+def forbids_moves(annotations: Mapping[str, object]) -> bool:
+    return any(annotations.get(key, may) != may for key, may in _MAY_MOVE.items())
 
 
 def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:

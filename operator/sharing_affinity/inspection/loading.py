@@ -22,6 +22,7 @@ from sharing_affinity.api import (
     parse_class,
     parse_pod,
 )
+from sharing_affinity.api.controllers import parse_controller
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.types import makes_plans, uses_evictions
@@ -125,12 +126,22 @@ class _Loader:
         inventory = self._inventory
         found = {key: one.raw for key, one in inventory.objects.items() if key[0] in kinds.WORKLOADS}
         found |= {identity_of(raw): raw for plan in plans for raw in plan.controllers}
-        wanted = {identity_of(plan.workload.raw): {"replicas": plan.wanted} for plan in plans}
+        for plan in plans:
+            raw = found[key := identity_of(plan.workload.raw)]
+            found[key] = {**raw, "spec": {**raw["spec"], "replicas": plan.wanted}}
         for key, raw in found.items():
-            spec = {**(raw.get("spec") or {}), **wanted.get(key, {}), "minReadySeconds": 0}
-            # A manifest has no UID, so the pods of a dump belong to it by name.
-            uid = {"uid": ""} if key in inventory.changed and not inventory.changed[key] else {}
-            self._engine.observe(Applied({**raw, "metadata": raw["metadata"] | uid, "spec": spec}), EPOCH)
+            try:
+                view = parse_controller(raw)
+            except BadObject as error:
+                if key in inventory.objects:
+                    inventory.notes.add(
+                        inventory.objects[key], error.path, f"{error.problem}, so its pods stay"
+                    )
+                continue
+            if key in inventory.changed and not inventory.changed[key]:
+                # A manifest has no UID, so the pods of a dump belong to it by name.
+                view = replace(view, meta=replace(view.meta, uid=""))
+            self._engine.take(key[0], replace(view, min_ready=0), EPOCH)
 
     def _prepare_preemption(self, now: float) -> None:
         if makes_plans(self._engine.options):

@@ -94,7 +94,7 @@ def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
         new, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
     )
     claims = tuple(replace(entry, claim="") if entry.generated else entry for entry in new.claims)
-    new = replace(new, claims=claims, storage=new.storage._replace(ephemeral=()))  # it gets new ones
+    new = replace(new, claims=claims)
     simulation.engine.take("Pod", controller_manager.admit(simulation, new, {}), simulation.now)
     nodes = {"oldNode": pod.node_name, "newNode": None}
     simulation.moves.append({**pod_fields(pod.key), **nodes, "for": pod_fields(waiter)})

@@ -15,17 +15,16 @@ from sharing_affinity.runtime.kube.kinds import Kind
 
 
 async def read(client: Client, simulation: Simulation) -> list[Kind]:
-    """Read those of stored plans, and of the devices that could be emptied. Returns the unreadable kinds."""
+    """Read those of stored plans, of the devices that could be emptied, and of the pods that wait for them.
+
+    Returns the kinds that cannot be read.
+    """
     engine, reader = simulation.engine, simulation.engine.workloads
     locks = loose_among(engine.device_uses(engine.affinity_pools()))
     holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
     holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
-    for pod in {pod.owner_uid: pod for pod in simulation.pods.values()}.values() if holders else ():
-        reader.rollout(pod)
-    refs = [
-        *reader.objects.wanted,
-        *(ref for key in holders for ref in references(simulation.every_pod[key])),
-    ]
+    pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
+    refs = [*reader.objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
     answers = await workloads.read(client, refs)
     reader.objects.note(answers, float("inf"))  # a command reads once
     return workloads.unread(answers)

@@ -177,6 +177,14 @@ def test_nothing_moves_beside_an_ending_replica():
     assert (done(cluster, "move"), outcome(cluster)) == ([], (2, []))
 
 
+@pytest.mark.parametrize(("template", "moves"), [("waiter-0", 0), ("misspelt", 1)])
+def test_nothing_moves_while_a_quota_refuses_the_claim_of_another_pod(template, moves):
+    cluster = pair()
+    cluster.show(o.pod("unclaimed", resourceClaims=[{"name": "nic", "resourceClaimTemplateName": template}]))
+    start(cluster, WAITER)
+    assert outcome(cluster)[0] == moves
+
+
 def test_two_plans_never_move_one_workload():
     cluster = spread(spread_devices=0, replicas=0)
     cluster.add_node("b")

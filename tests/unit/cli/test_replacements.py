@@ -70,6 +70,15 @@ def resize_beside_sidecar(dump):
     inject_sidecar(dump)
 
 
+def enlarge(dump):
+    dump.pod["spec"] |= o.cpu("3")
+    dump.pod["metadata"]["generation"] = 2
+
+
+def mount_ephemeral(dump):
+    dump.spec["volumes"] = dump.pod["spec"]["volumes"] = [{"name": "scratch", "ephemeral": {}}]
+
+
 def prune_template(dump):
     dump.objects.remove(dump.template)
 
@@ -105,6 +114,8 @@ def patch_image(dump):
         (resize, Stay.OTHER_POD),
         (resize_beside_sidecar, Stay.OTHER_POD),
         (patch_image, Stay.OTHER_POD),
+        (enlarge, Stay.OTHER_POD),
+        (mount_ephemeral, Stay.NEW_VOLUME),
         (gate, Stay.OTHER_POD),
         (prune_template, Stay.OTHER_CLAIM),
         (recreate_template, Stay.OTHER_CLAIM),
@@ -162,6 +173,19 @@ def test_a_paused_deployment_moves_only_without_a_pending_change(cli, image, mov
     dump.top["spec"] = deepcopy(dump.top["spec"]) | {"paused": True}
     dump.top["spec"]["template"]["spec"]["containers"][0] |= image
     assert dump.outcome(cli)[0] == moves
+
+
+def test_an_opt_out_in_the_template_of_a_replica_set_protects_its_running_pods(cli):
+    dump = Dump("ReplicaSet")
+    dump.top["spec"]["template"]["metadata"]["annotations"] = {names.DO_NOT_MOVE_ANNOTATION: "true"}
+    assert dump.outcome(cli)[0] == 0
+
+
+def test_an_invalid_field_of_a_workload_is_named(cli):
+    dump = Dump("StatefulSet")
+    dump.top["spec"]["minReadySeconds"] = "10s"
+    assert dump.outcome(cli) == (0, 0)
+    assert "spec.minReadySeconds: is a string" in cli.run("simulate", "-f", dump.file)[2]
 
 
 def test_the_last_ready_pod_of_a_stuck_rollout_stays(cli):

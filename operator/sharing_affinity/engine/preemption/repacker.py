@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
-from functools import partial
+from functools import cached_property, partial
 from itertools import islice
 from typing import Final
 
@@ -68,8 +68,23 @@ class Repacker:
             home, claims = self._state.nodes.get(pod.node_name), mover_of(self._state, pod).claims
             if home is None or static_reason(replacement, home) or any(one.only_joins for one in claims):
                 return Stay.NO_RETURN
-        samples = {pod.owner_uid: pod for pod in pods}.values()
-        return next(filter(None, (self.workloads.unrest(pod, self._now, moved) for pod in samples)), None)
+        for pod in {pod.owner_uid: pod for pod in pods}.values():
+            if unrest := self.workloads.unrest(pod, self._now, moved):
+                return unrest
+            namespace = pod.meta.namespace
+            if any(self.workloads.templates(namespace, name) for name in self._unmade.get(namespace, ())):
+                return Stay.QUOTA
+        return None
+
+    @cached_property
+    def _unmade(self) -> dict[str, set[str]]:
+        """By namespace, the templates whose claims pods still lack. If one exists, a quota may be full."""
+        found: dict[str, set[str]] = {}
+        for key in self._state.pending:
+            for entry in self._state.pods[key].claims:
+                if not (entry.claim or entry.not_needed):
+                    found.setdefault(key[0], set()).add(entry.template)
+        return found
 
     def is_allowed(self, pods: Collection[Pod], own: Plan | None = None) -> bool:
         """Whether budgets, the bound for each hour, and the other plans leave room for these moves."""

@@ -194,6 +194,9 @@ class PendingPods:
     def __len__(self) -> int:
         return len(self._places)
 
+    def __iter__(self) -> Iterator[PodKey]:
+        return iter(self._places)
+
     def __contains__(self, key: PodKey) -> bool:
         return key in self._places
 

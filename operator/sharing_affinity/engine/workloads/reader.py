@@ -41,6 +41,8 @@ class Stay(StrEnum):
     GROUP = "its whole group would restart"
     OTHER_POD = "its controller would now make a different pod"
     OTHER_CLAIM = "its ResourceClaimTemplate is missing or has changed"
+    NEW_VOLUME = "its replacement would need a new ephemeral volume"
+    QUOTA = "another pod of its namespace waits for a ResourceClaim, and could take its quota"
     LACKING = "its workload lacks an available replica"
     CHANGING = "its workload is rolling out or scaling"
     NO_RETURN = "its replacement could not return if the move failed"
@@ -85,9 +87,8 @@ def lineage_of(pod: Pod) -> Lineage | None:
 
 def references(pod: Pod) -> Iterator[Ref]:
     """The objects that the questions about a pod need."""
-    if (lineage := lineage_of(pod)) is not None:
-        yield from lineage
-        yield from (Ref(TEMPLATE, pod.meta.namespace, one.template) for one in pod.claims if one.template)
+    yield from lineage_of(pod) or ()
+    yield from (Ref(TEMPLATE, pod.meta.namespace, one.template) for one in pod.claims if one.template)
 
 
 class Workloads:
@@ -192,6 +193,8 @@ class Workloads:
         """The successor of a pod, if it would be alike and get equal claims."""
         if pod.group or _GROUP_LABEL in pod.labels:
             return Stay.GROUP
+        if pod.storage.ephemeral:
+            return Stay.NEW_VOLUME
         for ref in references(pod) if self.objects.on_demand else ():
             self._view(ref)  # so that one round of reads is enough
         if (controller := self._maker(pod)) is None or controller.template.node_name:

@@ -38,7 +38,8 @@ def from_template(pod: Pod, controller: Controller, classes: Converting) -> Pod:
     claims = tuple(_claims(pod, template, classes, as_made=as_made))
     shapes = filter(None, (shape_of(entry.template) for entry in claims))
     claimed = {r for s in shapes if s.device_class in classes for r in resources_of(classes[s.device_class])}
-    requests = {name: amount for name, amount in _requests(pod, template).items() if name not in claimed}
+    asked = _requests(pod, template, as_made=as_made)
+    requests = {name: amount for name, amount in asked.items() if name not in claimed}
     pod = replace(pod, claims=claims, requests=requests, gates=template.gates)
     return pod if as_made else _with_rules_of(template, pod)
 
@@ -58,12 +59,15 @@ def _claims(pod: Pod, template: Pod, classes: Converting, *, as_made: bool) -> I
     yield from stated.values()
 
 
-def _requests(pod: Pod, template: Pod) -> Amounts:
-    """Containers are compared one by one, because an injected sidecar can hide a resize in the sum."""
+def _requests(pod: Pod, template: Pod, *, as_made: bool) -> Amounts:
+    """Containers are compared one by one, because an injected sidecar can hide a resize in the sum.
+
+    What a container has beyond its template comes again only if admission has added it.
+    """
     total, running = dict(pod.requests), {one.name: one.requests for one in pod.replica.containers}
     for container in (one for one in template.replica.containers if one.name in running):
         for name, amount in container.requests.items():
-            if (more := amount - running[container.name].get(name, 0)) > 0:
+            if (more := amount - running[container.name].get(name, 0)) > 0 or (more and not as_made):
                 total[name] = total.get(name, 0) + more
     return total | {name: amount for name, amount in template.requests.items() if amount > total.get(name, 0)}
 
@@ -83,6 +87,7 @@ def _with_rules_of(template: Pod, pod: Pod) -> Pod:
         preferences=pod.preferences if template.preferences == NO_PREFERENCES else template.preferences,
         scheduler=pod.scheduler if template.scheduler == names.DEFAULT_SCHEDULER else template.scheduler,
         features=pod.features | template.features,
+        stays=pod.stays or (template.stays and bool(pod.owner_uid)),
         group=template.group or pod.group,
         replica=pod.replica if same_images else template.replica,
     )
