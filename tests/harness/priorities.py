@@ -17,9 +17,9 @@ _CONTROLLERS = ("deployment", "replicaset", "statefulset", "disruption")
 
 
 @contextmanager
-def cluster_with_priorities():
+def cluster_with_priorities(*more_controllers):
     """Yields the cluster, and the kubeconfig of an operator that may evict."""
-    controllers = (*FEW_CONTROLLERS, *(f"{one}-controller" for one in _CONTROLLERS))
+    controllers = (*FEW_CONTROLLERS, *(f"{one}-controller" for one in (*_CONTROLLERS, *more_controllers)))
     cluster = local.up(local.Options(name=f"pytest-prio-{os.getpid()}", nodes=0, controllers=controllers))
     try:
         for value in PRIORITIES:

@@ -6,6 +6,7 @@ As a real kubelet does, they start a pod only when its claims are allocated for 
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Coroutine
 from typing import Any
 
@@ -95,11 +96,12 @@ class Kubelets:
                 return False
         return True
 
-    async def _report(self, pod: Json, phase: str) -> None:
-        ready = {"type": "Ready", "status": "True" if phase == "Running" else "False"}
+    async def _report(self, pod: Json, phase: str, ready: bool = True) -> None:
+        now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        condition = {"type": "Ready", "status": str(ready and phase == "Running"), "lastTransitionTime": now}
         body = {
             "metadata": {"uid": pod["metadata"]["uid"]},
-            "status": {"phase": phase, "conditions": [ready]},
+            "status": {"phase": phase, "conditions": [condition]},
         }
         try:
             await insist(self._client, "PATCH", f"{_path(pod)}/status", body, content_type=STRATEGIC_PATCH)
