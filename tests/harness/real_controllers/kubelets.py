@@ -1,0 +1,36 @@
+"""Kubelets whose pods take time to start and to end. Some pods never become ready."""
+
+import asyncio
+
+from harness.real_controllers.manifests import ENDS, STARTS
+from harness.real_controllers.record import image_of, uid_of
+from harness.real_controllers.steps import BROKEN
+from harness.week.kubelets import Kubelets
+
+
+class SlowKubelets(Kubelets):
+    def __init__(self, client):
+        super().__init__(client)
+        self._failing = set()
+
+    async def fail(self, pod):
+        """Let the readiness probe of a pod fail from now on."""
+        self._failing.add(uid_of(pod))
+        if pod["status"]["phase"] == "Running":
+            await self._report(pod, "Running", ready=False)
+
+    async def finish(self, pod):
+        await self._report(pod, "Succeeded")
+
+    async def _run(self, pod, node):
+        await asyncio.sleep(float(pod["metadata"]["annotations"][STARTS]))
+        while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
+            await asyncio.sleep(1)
+        fails = image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
+        await self._report(pod, "Running", ready=not fails)
+
+    async def _end(self, pod, node):
+        if pod["status"]["phase"] != "Succeeded":
+            await asyncio.sleep(float(pod["metadata"]["annotations"][ENDS]))
+            await self.finish(pod)
+        await super()._end(pod, node)

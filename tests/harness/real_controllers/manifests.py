@@ -1,0 +1,32 @@
+"""The objects of a history's workloads."""
+
+from harness import apps
+
+HISTORY = "example.com/history"
+STARTS, ENDS = "example.com/starts", "example.com/ends"
+GPU = "gpu"
+SIZE = {"Deployment": "replicas", "StatefulSet": "replicas", "Job": "parallelism"}
+"""The field that scales each kind."""
+
+
+def workload(name, app, namespace, image, claim_template):
+    claims = {"nic": claim_template} | ({GPU: GPU} if app.gpu else {})
+    pod = {
+        "terminationGracePeriodSeconds": 10,
+        "priorityClassName": f"p{app.priority}",
+        "nodeSelector": {HISTORY: namespace},
+        "containers": [{"name": "main", "image": image, "resources": {"requests": {"cpu": app.cpu}}}],
+        "resourceClaims": [{"name": key, "resourceClaimTemplateName": one} for key, one in claims.items()],
+    }
+    made = apps.workload(app.kind, name, claim_template, pod, **app.spec)
+    made["spec"]["template"]["metadata"]["annotations"] = {STARTS: str(app.starts), ENDS: str(app.ends)}
+    if app.kind in SIZE:
+        made["spec"][SIZE[app.kind]] = app.replicas
+    if app.kind == "Job":
+        made["spec"] |= {"completions": 1000, "backoffLimit": 1000}
+    return made
+
+
+def budget(name, unavailable):
+    spec = {"maxUnavailable": unavailable, "selector": {"matchLabels": {"app": name}}}
+    return {"metadata": {"name": name}, "spec": spec}

@@ -1,0 +1,61 @@
+"""Keeps one operator running for all histories, as its Deployment would, and collects its faults."""
+
+import asyncio
+
+from harness.operator import Process, eventually
+from harness.real_controllers.judge import complaints_about_log
+
+FLAGS = (
+    "--repack=true", "--log-level=info", "--kube-api-qps=500",
+    # A busy machine could lose the Lease.
+    "--no-leader-elect",
+    # Replicas spread over all devices, and one namespace can have several plans.
+    "--clean-reserve=0", "--spread-devices=0", "--closed-share=1",
+    "--fence-settle=0", "--cool-down=2", "--exclusion=2",
+    "--close-after=3", "--reopen-after=20", "--eviction-deadline=15",
+)  # fmt: skip
+
+
+class Operator:
+    def __init__(self, kubeconfig):
+        self.faults = []
+        self._kubeconfig, self._lock = kubeconfig, asyncio.Lock()
+
+    def __enter__(self):
+        self._start()
+        return self
+
+    def __exit__(self, *_):
+        self._end(kill=False)
+
+    async def restart(self, kill=False):
+        async with self._lock:
+            await asyncio.to_thread(self._end, kill)
+            await asyncio.to_thread(self._start)
+
+    async def answer(self):
+        """Wait for an answer of the operator. Start it again if it has exited."""
+        async with self._lock:
+            await asyncio.to_thread(self._process.get, "/healthz")
+            exited = self._has_exited()
+        if exited:
+            await self.restart()
+
+    def _has_exited(self):
+        return self._process.process.poll() is not None
+
+    def _start(self):
+        self._process = Process(self._kubeconfig, *FLAGS)
+        eventually("the operator to allocate", lambda: self._process.said('"event": "allocating"'))
+
+    def _end(self, kill):
+        process = self._process
+        if self._has_exited():
+            self.faults.append(
+                f"the operator exited with {process.process.returncode}: {process.log[-2000:]}"
+            )
+        elif kill:
+            process.kill()
+        else:
+            process.stop()
+        self.faults += [f"the operator logged: {line}" for line in complaints_about_log(process.lines)]

@@ -1,0 +1,57 @@
+"""Prints a history: its inputs, the changes of its pods and plans, and the operator's Events."""
+
+import re
+from bisect import bisect_left
+
+from harness.real_controllers.moves import PLAN, is_evicted
+from harness.real_controllers.record import condition, ends, name_of, node_of, revision_of, runs, uid_of
+
+_OTHER_HISTORIES = re.compile(
+    r"0/\d+ nodes are available: |(, )?\d+ node.s. (didn't match Pod's node [a-z/]+|were unschedulable)"
+)
+_ADVICE = re.compile(r"\. (Wait until|For details) .*")
+
+
+def timeline(record):
+    """Return lines that begin with the beat and the resourceVersion."""
+    entries = [(one.began, f">>> {one.text}") for one in record.inputs]
+    for life in record.lives("Pod").values():
+        entries += _of_pod(record, life)
+    entries += _events(record)
+    entries.sort()
+    first = bisect_left(record.beats, entries[0][0]) if entries else 0
+    return [f"{bisect_left(record.beats, at) - first:4} {at:7} {text}" for at, text in entries]
+
+
+def _events(record):
+    last = {}
+    for version, event, _ in record.changes("Event"):
+        name, note = event["regarding"]["name"], _OTHER_HISTORIES.sub("", _ADVICE.sub("", event["note"]))
+        text = f"{name}: Event {event['reason']}: {note.strip(', ')}"
+        if last.get(name) != text:
+            last[name] = text
+            yield version, text
+
+
+def _of_pod(record, life):
+    state, plan = None, ""
+    for version, pod, there in life:
+        if state != (state := _state(record, pod) if there else "gone"):
+            yield version, f"{name_of(pod)}: {state}"
+        if plan != (plan := condition(pod, PLAN).get("message", "")):
+            text = plan or "ended"
+            for uid, other in record.lives("Pod").items():
+                text = text.replace(uid, name_of(other[0].body))
+            yield version, f"{name_of(pod)}: PLAN {text}"
+
+
+def _state(record, pod):
+    if ends(pod):
+        if is_evicted(pod):
+            return f"{'drained' if uid_of(pod) in record.drained else 'EVICTED'} from {node_of(pod)}"
+        return f"ending {condition(pod, 'DisruptionTarget').get('reason', '')}".strip()
+    if runs(pod):
+        return "ready" if condition(pod, "Ready") else "running, not ready"
+    if node_of(pod):
+        return f"bound to {node_of(pod)}"
+    return f"created from {', '.join(revision_of(pod))} with subnet {record.subnet(pod)}"

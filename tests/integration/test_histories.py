@@ -1,0 +1,35 @@
+"""Repacking harms no workload in seeded histories with the real controllers and kube-scheduler.
+
+`HISTORY_SEEDS=7,20-29` plays these seeds in the short test, and prints all their timelines (pytest -s).
+"""
+
+import os
+
+import pytest
+from harness.priorities import cluster_with_priorities
+from harness.real_controllers.batch import play
+
+pytestmark = pytest.mark.integration
+
+
+def test_some_histories():
+    if chosen := os.environ.get("HISTORY_SEEDS"):
+        spans = [part.split("-") for part in chosen.split(",")]
+        seeds = sorted({seed for span in spans for seed in range(int(span[0]), int(span[-1]) + 1)})
+        judged(seeds, at_once=min(len(seeds), 30), verbose=True)
+    else:
+        assert judged(range(40), at_once=20).served >= 5
+
+
+@pytest.mark.long
+def test_300_histories():
+    assert judged(range(300), at_once=30).served >= 50
+
+
+def judged(seeds, **options):
+    with cluster_with_priorities("daemonset", "job", "pod-garbage-collector") as (cluster, kubeconfig):
+        outcome = play(cluster, kubeconfig, seeds, **options)
+    print(outcome)
+    if outcome.faults:
+        pytest.fail("\n".join([*outcome.faults, "To play a seed again, set HISTORY_SEEDS."]), pytrace=False)
+    return outcome
