@@ -48,9 +48,9 @@ class Story:
     def workload(self, name, replicas, kind="Deployment", template="old", **spec):
         self.show(kind, apps.workload(kind, name, template, replicas=replicas, **spec))
 
-    def create(self, name, subnet, template="old"):
+    def create(self, name, subnet, template="old", priority=0):
         app = name.partition("-")[0]
-        pod = apps.workload("Deployment", app, template, {"priority": 0})["spec"]["template"]
+        pod = apps.workload("Deployment", app, template, {"priority": priority})["spec"]["template"]
         pod["metadata"] |= {"name": name, "ownerReferences": [{"kind": "ReplicaSet", "uid": app}]}
         self.pods[name], self.subnets[name] = pod | {"status": {"phase": "Pending"}}, subnet
         self.show("Pod", self.pods[name])
@@ -183,6 +183,17 @@ def test_a_waiter_that_does_not_run(story, hit, excuse):
     story.begin_move()
     story.input(**hit)
     story.run("web-3", "n1")
+    assert story.verdict() == {SERVE: excuse}
+
+
+@pytest.mark.parametrize(("priority", "excuse"), [(1, "a later input hit the plan's node"), (0, None)])
+def test_only_a_more_important_pod_may_end_a_plan(story, priority, excuse):
+    story.begin_move()
+    story.run("web-3", "n2")
+    story.input("start", "rival")
+    story.create("rival-1", "d", priority=priority)
+    story.condition("new-1", PLAN, status="False")
+    story.run("rival-1", "n1")
     assert story.verdict() == {SERVE: excuse}
 
 

@@ -4,6 +4,7 @@ The input has hit the plan's own workloads or nodes. It came after the eviction,
 the request may have been on its way. A restart of the operator hits nothing, so it excuses nothing.
 """
 
+from math import inf
 from typing import NamedTuple
 
 from harness.real_controllers.record import Input, app_of, condition, ends, name_of, node_of, uid_of
@@ -85,7 +86,11 @@ def _neighbours(record, plan):
             continue
         effects = {"ends": record.first(pod, ends)} if ends(pod) else {}
         if pod["spec"]["priority"] > plan.waiter["spec"]["priority"]:
-            effects["brings"] = record.first(pod, node_of)
+            # A newer pod can end the plan before it is bound.
+            outranks = (
+                node_of(pod) == plan.node and record.first(plan.waiter) < record.first(pod) < plan.ended
+            )
+            effects["brings"] = min(record.first(pod, node_of), plan.ended if outranks else inf)
         for verb, at in effects.items():
             for cause in [one for one in record.inputs if app_of(pod) in one.apps and one.began < at][-1:]:
                 yield Input(verb, f"{cause.text} {verb} {name_of(pod)}", at, at, nodes={node_of(pod)})
