@@ -275,11 +275,17 @@ class Cluster(Autoscaled):
             raise Broken("no pod is evicted in vain", (plan, self.events[-1]))
 
     def excuse(self, plan):
-        """The plan's node was lost or drained, or a later pod of higher priority has taken a place there."""
+        """The plan's node was lost or drained, or a later pod of higher priority has taken a place there.
+
+        A pod that has lost its allocation since comes later too.
+        """
         priority = self.asks_of[plan.pod[1]].priority
         there = {entry[1] for entry in self.log if entry[0] in ("allocate", "bind") and entry[2] == plan.node}
         there |= {other.pod[1] for other in self.engine.plans() if other.node == plan.node}
-        later = any(born >= plan.since and theirs > priority for born, theirs in map(self.born.get, there))
+        since = self.log[self.log.index(("close", plan.pod[1], plan.since)) :]
+        cleared = {entry[1].rpartition("-")[0] for entry in since if entry[0] == "clear"}
+        higher = (pod for pod in there if self.born[pod][1] > priority)
+        later = any(self.born[pod][0] >= plan.since or pod in cleared for pod in higher)
         return later or plan.node in self.lost | self.dead | self.drained
 
     def obey(self, order):
