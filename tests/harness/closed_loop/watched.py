@@ -35,7 +35,10 @@ class Reading:
         return fresh
 
     def turn(self):
-        busy, known = super().turn(), self.engine.workloads.objects
+        return any([super().turn(), self.read()])
+
+    def read(self):
+        known = self.engine.workloads.objects
         if refs := known.most_wanted(100):
             self.reads += refs
             stored = self.objects | {
@@ -44,7 +47,7 @@ class Reading:
             failed = {ref: 404 for ref in refs if ref not in stored}
             failed |= {ref: 403 for ref in refs if ref.kind in self.forbidden}
             known.note(Answers({ref: stored[ref] for ref in refs if ref not in failed}, failed), self.now)
-        return busy or refs
+        return refs
 
 
 class Watched(Reading):

@@ -25,6 +25,13 @@ def ask_of(cluster, app="web"):
     return next(ask for ask in cluster.replicas if ask.app == app)
 
 
+def refuse_all(cluster):
+    """Decide on the new pods, but make no plan yet."""
+    for _ in range(3):
+        cluster.engine.work(cluster.now, cluster.new_uuid)
+        cluster.extract()
+
+
 def phases(engine, now):
     moves = engine._state.plans.moves
     return [phase for one in moves.active if (phase := moves.phase(one, now)) is not Phase.DONE]
@@ -243,6 +250,17 @@ def test_only_the_workloads_that_may_move_are_read_and_only_while_a_pod_waits():
     assert cluster.reads == []
 
 
+def test_a_pod_keeps_its_place_in_the_queue_while_workloads_are_read():
+    cluster = pair()
+    cluster.deploy(WAITER._replace(priority=100))
+    cluster.deploy(Ask("second", (Want("x"),)))
+    refuse_all(cluster)
+    cluster.engine.plan(cluster.now, iter((True, False)).__next__)
+    assert cluster.read()
+    cluster.run()
+    assert outcome(cluster) == (1, ["second"])
+
+
 @pytest.mark.parametrize("kind", ["ReplicaSet", "ResourceClaimTemplate"])
 def test_without_the_right_to_read_nothing_moves_and_evictions_work(kind):
     cluster = pair(mode="evict")
@@ -300,9 +318,7 @@ def test_an_error_in_a_plan_ends_it_and_the_replica_still_returns(monkeypatch):
 def test_an_error_in_planning_drops_the_pod_until_its_next_try(monkeypatch):
     cluster, turns = pair(), PlanTurns(lambda: 0.0)
     cluster.deploy(WAITER)
-    for _ in range(3):
-        cluster.engine.work(cluster.now, cluster.new_uuid)
-        cluster.extract()
+    refuse_all(cluster)
     with monkeypatch.context() as patch:
         patch.setattr(Planner, "to_repack", broken)
         assert [len(turns.take(cluster.engine, cluster.now + n).errors) for n in range(2)] == [1, 0]

@@ -135,7 +135,7 @@ class Admission:
 
     def step(self, now: float) -> Changes | None:
         """Plan for the next pod. None: evaluations have to be made first."""
-        if not self._order:
+        if not self._order or self._has_read():
             self._offer_again()
             return Changes()
         key = (place := heapq.heappop(self._order))[2]
