@@ -289,7 +289,7 @@ class Replica:
                 "workload rights",
             )
             pacer = Pacer(self.settings.qps / 2, self.settings.burst)
-            self._run(workload_reads.run(self.client, self.controller, pacer), "workloads")
+            self._run(workload_reads.run(self.client, self.controller, pacer, self.metrics), "workloads")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")
         self._run(self.conditions.run(), "conditions")

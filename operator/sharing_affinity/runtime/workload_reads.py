@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
 from typing import Final
 
@@ -13,23 +14,35 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube import workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 BATCH: Final = 24
+"""Objects to read before the engine is asked again. Those for an eviction may have come meanwhile."""
+RETRY: Final = 5.0
 
 log = structlog.get_logger("preemption")
 
 
-async def run(client: Client, controller: Controller, pacer: Pacer) -> None:
+async def run(client: Client, controller: Controller, pacer: Pacer, metrics: Metrics) -> None:
     """Serve the engine until cancelled."""
     while True:
         await controller.wants_workloads.wait()
-        refs = await controller.ask(lambda engine: engine.workloads.objects.most_wanted(BATCH))
-        asked_at = controller.now()
-        answers = await workloads.read(client, refs, pacer)
-        # A missing right is logged once, by `plan_rights`.
-        if failed := {str(ref): code for ref, code in answers.failed.items() if code not in (403, 404)}:
-            log.warning("workloads not read, so their pods stay", statuses=failed)
-        await controller.ask(partial(_note, answers, asked_at))
+        try:
+            await _read(client, controller, pacer)
+        except Exception:
+            log.exception("planning failed")
+            metrics.count_errors(Planner.PREEMPTION)
+            await asyncio.sleep(RETRY)
+
+
+async def _read(client: Client, controller: Controller, pacer: Pacer) -> None:
+    refs = await controller.ask(lambda engine: engine.workloads.objects.most_wanted(BATCH))
+    asked_at = controller.now()
+    answers = await workloads.read(client, refs, pacer)
+    # A missing right is logged once, by `plan_rights`.
+    if failed := {str(ref): code for ref, code in answers.failed.items() if code not in (403, 404)}:
+        log.warning("workloads not read, so their pods stay", statuses=failed)
+    await controller.ask(partial(_note, answers, asked_at))
 
 
 def _note(answers: Answers, asked_at: float, engine: Engine) -> None:

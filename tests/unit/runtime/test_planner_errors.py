@@ -8,9 +8,10 @@ from harness.controllers import Lead, Silent, controller, until
 from harness.node_groups import node_group
 
 from sharing_affinity.driver_handlers import Fences
-from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.scaling.steering import Steering
 from sharing_affinity.engine.types import Review
+from sharing_affinity.runtime import workload_reads
 from sharing_affinity.runtime.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime.reporting import others_affected
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -65,3 +66,13 @@ async def test_a_failed_forecast_does_not_keep_a_driver_from_being_fenced(owner,
     async with in_background(tested.run()):
         assert "did not finish" in await fences.others.show("nic.example.com", "uid", 1)
     assert errors(metrics, "adoption") == 1
+
+
+async def test_workloads_are_read_again(monkeypatch):
+    engine, metrics = Engine(Options(repack=True)), Metrics()
+    monkeypatch.setattr(workload_reads.workloads, "read", AsyncMock(side_effect=KeyError("bug")))
+    tested = controller(engine, lead=Lead(leading=True))
+    async with in_background(tested.run(), workload_reads.run(None, tested, None, metrics)):
+        await until(lambda: not tested.obstacles())
+        await tested.ask(lambda engine: engine.workloads.templates("default", "nic"))
+        await until(lambda: errors(metrics, "preemption") >= 2)
