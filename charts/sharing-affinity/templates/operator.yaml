@@ -634,21 +634,18 @@ rules:
   - daemonsets
   verbs:
   - get
-  - list
 - apiGroups:
   - ''
   resources:
   - replicationcontrollers
   verbs:
   - get
-  - list
 - apiGroups:
   - batch
   resources:
   - jobs
   verbs:
   - get
-  - list
 - apiGroups:
   - resource.k8s.io
   resources:
