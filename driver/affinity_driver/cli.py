@@ -5,10 +5,11 @@ API server or to the node's folders.
 """
 
 import argparse
+import contextlib
 import os
+import queue
 import signal
 import sys
-import threading
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -147,9 +148,9 @@ def _run(arguments: argparse.Namespace) -> int:
         profile_options=ProfileOptions(a.devices, a.slots, a.pkey, a.program_seconds),
         fence_settle=a.fence_settle,
     )
-    stopping = threading.Event()
+    signals: queue.SimpleQueue[int] = queue.SimpleQueue()  # unlike an Event, it is safe in a handler
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: stopping.set())
+        signal.signal(number, lambda received, _: signals.put(received))
     try:
         driver: Driver = a.driver_class(options, _api(arguments))
         checks = {"/healthz": driver.unhealthy, "/readyz": driver.unready}
@@ -166,7 +167,11 @@ def _run(arguments: argparse.Namespace) -> int:
         return _command.fail(error, BAD_INPUT)
     except (OSError, RuntimeError) as error:
         return _command.fail(f"cannot start: {error}", NO_ACCESS)
-    stopping.wait()
+    # A signal that another thread receives does not end a wait, and only this thread runs the handler.
+    while True:
+        with contextlib.suppress(queue.Empty):
+            signals.get(timeout=1.0)
+            break
     log.info("stopping")
     driver.stop()
     stop_http()

@@ -131,6 +131,15 @@ def test_sigterm_leaves_nothing_but_state(control_plane: Cluster, root: Path, no
     assert cli.main(["status", f"--kubelet-root-dir={root}"]) == 0
 
 
+def test_sigterm_counts_also_if_another_thread_receives_it(control_plane, root, node):
+    with process(control_plane, root, node, "nic") as made:
+        wait_for("an answer", lambda: answering(root))
+        threads = [int(path.name) for path in Path(f"/proc/{made.pid}/task").iterdir()]
+        # They are listed by age. Linux prefers the thread whose ID is given.
+        os.kill(threads[1], signal.SIGTERM)
+        assert made.wait(60) == 0
+
+
 def test_the_next_process_removes_the_sockets_of_a_killed_one(
     control_plane: Cluster, root: Path, node: str
 ) -> None:
