@@ -71,7 +71,7 @@ class Moving:
         repacker, repacking.due_at = Repacker(self._state, self._placer, now, due_at), inf
         if self.phase is not Phase.DUE or not repacker.is_allowed(self._victims, self._plan):
             return []
-        repacker.objection(self._victims, self._plan.content.victims)
+        repacker.objection(self._victims, self._plan.content.victims)  # asks for the reads; `check` judges
         if repacker.workloads.awaited:
             repacking.due_at = due_at
             return []

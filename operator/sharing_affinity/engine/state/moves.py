@@ -76,10 +76,9 @@ class Moves:
 
     def begin(self, waiter: PodKey, content: StoredPlan) -> Repacking:
         earlier = (self.past.origins.get(victim, ()) for victim in content.victims)
-        self.active.append(
-            repacking := Repacking(waiter, content, frozenset(content.devices).union(*earlier))
-        )
-        self.workloads(repacking)
+        repacking = Repacking(waiter, content, frozenset(content.devices).union(*earlier))
+        self.active.append(repacking)
+        self.workloads(repacking)  # learns the names of the controllers while their pods exist
         return repacking
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
