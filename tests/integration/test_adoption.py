@@ -101,6 +101,42 @@ def test_preflight_lists_the_pods_that_then_wait_and_its_remedies_work(operator,
     eventually("the condition to follow", lambda: conditions(site)["OthersAffected"]["status"] == "False")
 
 
+@pytest.mark.parametrize("adopted", [True, False], ids=["adopted", "self-tainting"])
+def test_preflight_foresees_that_a_changed_class_needs_a_clean_device(operator, site, ask, adopted):
+    def device_class(subnet):
+        stored = site.cluster.request("GET", f"{CLASSES}/{site.device_class}")
+        spec = {**stored["spec"], "config": site.claim_spec(subnet)["devices"]["config"]}
+        return {**stored, "metadata": {"name": site.device_class}, "spec": spec}
+
+    def change(subnet):
+        site.cluster.request(
+            "PATCH", f"{CLASSES}/{site.device_class}", device_class(subnet), content_type=MERGE
+        )
+
+    def waiting(subnet):
+        return listed(ask("preflight", "-o", "json", objects=[device_class(subnet)]))
+
+    node, fence = site.node("n1"), {"extractors": None, "fenced": False} if adopted else {}
+    site.publish(node, ["eth1"], **fence)
+    if adopted:
+        site.declare(SUBNET)
+        eventually("the driver to be ready", lambda: is_ready(site), process=operator)
+    change("v1")
+    for name in ("a", "b"):
+        site.run(name, None)
+    site.until_bound("a", "b")
+    assert (waiting("v1"), waiting("v2")) == (set(), {"a", "b"})
+
+    change("v2")
+    site.delete_pod("a")
+    eventually("the claim to be free", lambda: not site.allocation("a"))
+    site.pod("a")
+    eventually("the new pod to be refused", lambda: site.condition_of("a"), process=operator)
+    site.publish(node, ["eth1", "eth2"], **fence)
+    site.until_bound("a")
+    assert waiting("v3") == set()  # each pod is alone on its device now
+
+
 def test_a_workload_that_comes_after_the_adoption_is_reported(operator, site):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     site.declare(SUBNET)

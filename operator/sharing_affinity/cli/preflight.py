@@ -1,5 +1,5 @@
 """``sharing-affinity preflight``: whether a cluster can have sharing affinity, before it is installed or
-upgraded, and what a SharingAffinityDriver would do to its workloads.
+upgraded, and what a SharingAffinityDriver or a changed DeviceClass would do to its workloads.
 
 The operator makes some of these checks again when it starts; ``doctor`` is for a driver that does not work.
 """
@@ -38,8 +38,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         description="Check a cluster before an install or upgrade: Kubernetes version, feature gates, your "
         "permissions, rules and quotas that would stop the pods, container runtimes, and claims that the "
         "admission policies refuse. With -f or -k, list each workload that would wait if the "
-        "SharingAffinityDrivers of the files existed, with the remedy, and what the conversion of extended "
-        "resources would break. Nothing is changed.",
+        "SharingAffinityDrivers and DeviceClasses of the files were applied, with the remedy, and what the "
+        "conversion of extended resources would break. Nothing is changed.",
         epilog=_EPILOG,
     )
     parser.add_argument(
@@ -59,8 +59,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     _arguments.add_manifests(
         parser,
-        "check these SharingAffinityDrivers, or DeviceClasses that convert extended resources, instead of an "
-        "install; DeviceClasses and ResourceClaimTemplates beside them count as applied",
+        "check these SharingAffinityDrivers or DeviceClasses instead of an install; ResourceClaimTemplates "
+        "beside them count as applied",
     )
     parser.add_argument(
         "--scheduler-names",

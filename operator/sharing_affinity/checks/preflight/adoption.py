@@ -1,4 +1,4 @@
-"""The checks of ``sharing-affinity preflight -f``: what SharingAffinityDrivers would do to a cluster."""
+"""The checks of ``sharing-affinity preflight -f``: what SharingAffinityDrivers and DeviceClasses would do."""
 
 from __future__ import annotations
 
@@ -10,11 +10,13 @@ from typing import Any, Final
 from sharing_affinity.api import DeviceClass, parse_class, parse_pod
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.adoption import class_changes
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
 from sharing_affinity.engine.workloads.objects import Answers
@@ -46,19 +48,18 @@ class Proposal:
 def read(files: Sequence[str], recursive: bool = False) -> Proposal:
     """Read the files. Raises `CommandError`."""
     found = documents.read(files, recursive)
-    objects, others, converts = [], set(), False
+    objects, others = [], set()
     for document in found:
         kind = document.raw["kind"]
         if kind in _WITH_THE_OBJECT:
             documents.check_version(document)
-            view = documents.located(document, _WITH_THE_OBJECT[kind])
-            converts |= isinstance(view, DeviceClass) and view.converts
+            documents.located(document, _WITH_THE_OBJECT[kind])
         if kind in (*_WITH_THE_OBJECT, kinds.DRIVERS.kind):
             objects.append(document.raw)
         else:
             others.add(kind)
-    only_converts = converts and all(raw["kind"] != kinds.DRIVERS.kind for raw in objects)
-    drivers = () if only_converts else driver_manifests.accepted(found, ", ".join(files))
+    only_classes = {raw["kind"] for raw in objects} - {kinds.TEMPLATES.kind} == {kinds.CLASSES.kind}
+    drivers = () if only_classes else driver_manifests.accepted(found, ", ".join(files))
     if others:
         documents.warn([f"not replayed from the files: {', '.join(sorted(others))}; see simulate --cluster"])
     return Proposal(tuple(drivers), tuple(objects))
@@ -68,15 +69,18 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
     """All findings, good and bad. Raises `ApiError`, `NoAnswerError`."""
     classes = [raw for raw in proposal.objects if raw["kind"] == kinds.CLASSES.kind]
     conversion = await seen(extended_resources.CHECK, extended_resources.check(client, classes))
-    if not proposal.drivers:
-        return conversion
+    if not proposal.drivers and not _changed(await snapshot.read(client, [kinds.CLASSES]), proposal):
+        unchanged = Finding(
+            "classes", OK, "no DeviceClass of the cluster would get other selectors or configs"
+        )
+        return conversion or [unchanged]
     live = await snapshot.read(client, _KINDS)
     if conversion:
         with suppress(ApiError):  # `conversion` says so
             live += await snapshot.read(client, [kinds.NAMESPACES])
     if any("schedulingGroup" in raw["spec"] for raw in live if raw["kind"] == "Pod"):
         live += await snapshot.read(client, [kinds.POD_GROUPS])
-    fences = await _fences(client, options)
+    fences = await _fences(client, options) if proposal.drivers else []
     pods = (raw for raw in live if raw["kind"] == "Pod" and raw["spec"].get("resourceClaims"))
     controllers = await workloads.read(client, controllers_to_read(valid(parse_pod, pods)))
     documents.warn(
@@ -109,6 +113,7 @@ def findings(
 ) -> Iterator[Finding]:
     """Replay the objects of a cluster. ``namespace`` is for templates of the proposal that name none."""
     objects = {_identity(raw): raw for raw in live}
+    before = _changed(objects.values(), proposal)
     for raw in proposal.objects:
         if raw["kind"] == kinds.TEMPLATES.kind:
             raw = {**raw, "metadata": {**raw["metadata"], "namespace": _identity(raw)[1] or namespace}}
@@ -119,9 +124,17 @@ def findings(
     for raw in objects.values():
         if (problem := engine.observe(Applied(raw)).problem) is not None:
             yield Finding("workloads", UNKNOWN, f"not replayed: {problem}")
-    templates = parse_templates(raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind)
-    inventory = engine.inventory()
-    outlook = replay(inventory, templates, proposal.drivers, namespaces=True, controllers=controllers)
+    templates = [raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind]
+    inventory, outlook = engine.inventory(), Outlook()
+    if proposal.drivers:
+        claims = parse_templates(templates)
+        outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
+    if before:
+        # The operator writes its own templates again when their class changes.
+        claims = parse_templates(raw for raw in templates if not is_own(raw))
+        outlook = _both(
+            outlook, class_changes.replay(inventory, claims, proposal.drivers, before, controllers)
+        )
     yield from _pools(outlook, proposal.drivers, {pool.driver for pool in engine.published()[1]})
     if outlook.spanning:
         found = (
@@ -136,6 +149,21 @@ def findings(
     if not outlook.effects:
         found = f"no workload would wait; {outlook.tried} pods, claims and templates use these devices"
         yield Finding("workloads", OK, found)
+
+
+def _changed(live: Iterable[JSON], proposal: Proposal) -> dict[str, DeviceClass]:
+    stored, proposed = (
+        valid(parse_class, (raw for raw in objects if raw["kind"] == kinds.CLASSES.kind))
+        for objects in (live, proposal.objects)
+    )
+    return class_changes.changed(stored, proposed)
+
+
+def _both(adoption: Outlook, change: Outlook) -> Outlook:
+    """Add the effects of changed classes on the objects that the adoption does not list already."""
+    listed = {(effect.kind, effect.name) for effect in adoption.effects}
+    more = (effect for effect in change.effects if (effect.kind, effect.name) not in listed)
+    return replace(adoption, effects=(*adoption.effects, *more), tried=max(adoption.tried, change.tried))
 
 
 def _identity(raw: JSON) -> tuple[str, str, str]:

@@ -1,4 +1,4 @@
-"""The effects of a SharingAffinityDriver on workloads, and their remedies.
+"""The effects of a SharingAffinityDriver or a changed DeviceClass on workloads, and their remedies.
 
 Like Events, the texts name keys and objects, but never a value of a claim.
 """
@@ -47,6 +47,15 @@ OTHER_NAMESPACE: Final = Obstacle(
     "it shares a device with another namespace today, and a new pod in its place would find no device",
     "add devices, or run fewer namespaces on these devices",
 )
+NO_MATCH: Final = Obstacle("a request would match no device", "correct the selectors of the class")
+OLD_LOCKS: Final = Obstacle(
+    "a new pod in its place would find no device, because running pods keep their locks",
+    "add clean devices first, or delete all pods that share a device together after the change",
+)
+NO_ROOM: Final = Obstacle(
+    "a new pod in its place would find no room on the matching devices",
+    "add matching devices first, or let the class select more devices",
+)
 _REMEDIES: Final = {
     Cause.NO_KEYS: "give the extractor a default, or set the key in a config for the driver",
     Cause.CONFLICTING_VALUES: (
@@ -62,6 +71,10 @@ _REMEDIES: Final = {
 
 def of_finding(finding: Finding) -> Obstacle:
     return Obstacle(str(finding), _REMEDIES.get(finding.cause) or finding.advice)
+
+
+def after_change(classes: str, obstacle: Obstacle) -> Obstacle:
+    return obstacle._replace(problem=f"after the change of DeviceClass {classes}, {obstacle.problem}")
 
 
 def other_scheduler(name: str) -> Obstacle:

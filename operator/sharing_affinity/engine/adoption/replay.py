@@ -75,13 +75,11 @@ def replay(
     replay ends with the effects so far. With ``namespaces``, a pod has an effect if it runs only because it
     shares a device with another namespace. Without ``controllers``, pods are made as before.
     """
-    known = WorkloadObjects({})
-    known.note(controllers or Answers({}, {}), 0.0)
-    known.views |= {Ref(TEMPLATE, *one.key): one for one in templates}
+    known = known_objects(templates, controllers)
     found: list[Effect] = []
     try:
         trial = Trial(inventory, drivers, more)
-        walk = _Replay(trial, inventory, known, drivers, namespaces)
+        walk = Replay(trial, inventory, known, drivers, namespaces)
         for effect in walk.effects():
             found.append(effect)
     except OutOfTime:
@@ -98,7 +96,16 @@ def replay(
     )
 
 
-class _Replay:
+def known_objects(templates: Iterable[Claim], controllers: Answers | None) -> WorkloadObjects:
+    known = WorkloadObjects({})
+    known.note(controllers or Answers({}, {}), 0.0)
+    known.views |= {Ref(TEMPLATE, *one.key): one for one in templates}
+    return known
+
+
+class Replay:
+    """One walk through the workloads. :mod:`class_changes` asks other questions on the same walk."""
+
     def __init__(
         self,
         trial: Trial,
@@ -144,10 +151,7 @@ class _Replay:
                 fenced[resource] = name
                 if resource == state.classes[name].extended_resource and not state.classes[name].converts:
                     self.unconverted.append((name, resource))
-        for name in self._workloads.converting:
-            for claim in filter(self._uses_drivers, self._workloads.templates("", Shape(name, (1,)).name)):
-                for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
-                    yield Effect("DeviceClass", name, obstacle)
+        yield from self._converting_classes()
         for pod in self._pods:
             for resource in fenced.keys() & pod.requests.keys():
                 # On a node whose device plugin offers the resource, no claim is needed.
@@ -157,8 +161,14 @@ class _Replay:
                     finding = Cause.EXTENDED_RESOURCE(resource=resource, device_class=fenced[resource])
                     yield Effect("pod", _named(pod), effects.of_finding(finding))
 
+    def _converting_classes(self) -> Iterator[Effect]:
+        for name in self._workloads.converting:
+            for claim in filter(self._is_concerned, self._workloads.templates("", Shape(name, (1,)).name)):
+                for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
+                    yield Effect("DeviceClass", name, obstacle)
+
     def _of_pod(self, pod: Pod) -> Iterator[Effect]:
-        entries = [entry for entry in self._entries(pod) if self._uses_drivers(entry[1])]
+        entries = [entry for entry in self._entries(pod) if self._is_concerned(entry[1])]
         self.tried += bool(entries)
         if entries and pod.scheduler not in self._trial.state.options.scheduler_names:
             yield Effect("pod", _named(pod), effects.other_scheduler(pod.scheduler))
@@ -182,13 +192,13 @@ class _Replay:
             ("template", self._templates, {(namespace, entry.template) for namespace, entry in entries}),
         ):
             for key, claim in known.items():
-                if key in used or claim.owner_pod or claim.meta.deleting or not self._uses_drivers(claim):
+                if key in used or claim.owner_pod or claim.meta.deleting or not self._is_concerned(claim):
                     continue
                 self.tried += 1
                 for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
                     yield Effect(kind, _named(claim), obstacle)
 
-    def _uses_drivers(self, claim: Claim) -> bool:
+    def _is_concerned(self, claim: Claim) -> bool:
         self._trial.check_time()
         specs = (spec for request in claim.requests for _, spec in request.alternatives())
         return any(self._trial.reach(spec).adopted for spec in specs)
@@ -206,9 +216,13 @@ class _Replay:
             narrow = replace(claim, requests=tuple(map(self._adopted_only, claim.requests)))
             # Empty devices have no lock to join, and that is no fault of the claim.
             decision = self._trial.decide_copy(pod, [(entry, replace(narrow, only_joins=False))])
-            found = (*self._of_requests(claim), *_of_decision(decision, _OF_POOLS))
+            found = tuple(self._on_empty_devices(claim, decision))
             self._obstacles[(like, claim.meta.name) if found else like] = found
         return found
+
+    def _on_empty_devices(self, claim: Claim, decision: Decision) -> Iterator[Obstacle]:
+        yield from self._of_requests(claim)
+        yield from of_decision(decision, _OF_POOLS)
 
     def _adopted_only(self, request: DeviceRequest) -> DeviceRequest:
         adopted = tuple(sub for sub in request.first_available if self._trial.reach(sub.spec).adopted)
@@ -254,11 +268,11 @@ class _Replay:
         for pod in sorted(moving, key=lambda pod: any(c.only_joins for _, c in self._entries(pod))):
             decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)
             is_guest = any((pod.meta.namespace, entry.claim) in guests for entry in pod.claims)
-            for obstacle in _of_decision(decision, (Cause.LOCKED, *Cause)):
+            for obstacle in of_decision(decision, (Cause.LOCKED, *Cause)):
                 yield Effect("pod", _named(pod), effects.OTHER_NAMESPACE if is_guest else obstacle)
 
 
-def _of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:
+def of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:
     """The obstacle of a refusal. Of the reasons of nodes, the first of ``causes`` counts."""
     if isinstance(decision, Placed):
         return
