@@ -135,6 +135,8 @@ class Claim:
     """The strategy NeverSetLock: the claim gets only devices that are locked to its keys already."""
     unknown_strategy: str | None = None
     """The value of the strategy label, if it names no strategy."""
+    not_ready: tuple[tuple[str, str, str], ...] = ()
+    """Driver, pool and name of the devices for which the driver reports Ready=False."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -164,6 +166,16 @@ def parse_claim(raw: object) -> Claim:
         annotated=text is not None,
         only_joins=strategy == names.NEVER_SET_LOCK,
         unknown_strategy=None if strategy in _STRATEGIES else str(strategy),
+        not_ready=_not_ready(status) if "devices" in status.data else (),
+    )
+
+
+def _not_ready(status: Reader) -> tuple[tuple[str, str, str], ...]:
+    return tuple(
+        (device.text("driver"), device.text("pool"), device.text("device"))
+        for device in status.each("devices")
+        for condition in device.each("conditions")
+        if condition.data.get("type") == "Ready" and condition.data.get("status") == "False"
     )
 
 

@@ -26,7 +26,7 @@ from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.node_features import read_needed
 from sharing_affinity.api.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.plans import StoredPlan, read_plan
-from sharing_affinity.api.reader import Fields, Reader, once, shared
+from sharing_affinity.api.reader import Fields, Reader, once, parse_time, shared
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
 from sharing_affinity.api.refusals import Refusal, read_refusal
 from sharing_affinity.api.replicas import NO_REPLICA, Replica, read_replica
@@ -127,6 +127,8 @@ class Pod:
     """Whether the pod has opted out of being moved."""
     replica: Replica = NO_REPLICA
     """Only for a pod with claims and a controller."""
+    starting_since: float | None = None
+    """When a pod that is still Pending got its node."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -194,6 +196,7 @@ def parse_pod(raw: object) -> Pod:
         owner_uid=owner_uid,
         stays=bool(annotations) and forbids_moves(annotations),
         replica=read_replica(root) if controller and spec.has("resourceClaims") else NO_REPLICA,
+        starting_since=_bound_at(status) if node and status.data.get("phase") == "Pending" else None,
     )
 
 
@@ -319,6 +322,13 @@ def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None
         elif kind == "DisruptionTarget":
             evicted = condition.data.get("reason") == "EvictionByEvictionAPI"
     return scheduled, refusal, plan, told, ready, evicted
+
+
+def _bound_at(status: Reader) -> float | None:
+    for condition in status.each("conditions"):
+        if condition.data.get("type") == "PodScheduled" and condition.data.get("status") == "True":
+            return parse_time(str(condition.data.get("lastTransitionTime") or status.text("startTime")))
+    return parse_time(status.text("startTime"))
 
 
 def _pod_group(spec: Reader) -> str:

@@ -115,7 +115,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _arguments.add_scoring(group)
     add = group.add_argument
     _duration(
-        add, "--grace", "2m", "release an unused allocation after this long if another pod needs the device"
+        add,
+        "--grace",
+        "2m",
+        "release an unused allocation after this long if another pod needs the device; also stop packing "
+        "onto a device whose pods have not started for this long",
     )
     _duration(add, "--fence-settle", "10s", "use a device only after it has been tainted this long")
     _duration(add, "--cool-down", "30s", "after deallocation, reallocate only on the same node for this long")

@@ -25,6 +25,7 @@ from sharing_affinity.api import (
 from sharing_affinity.api.controllers import parse_controller
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.state.never_started import is_overdue
 from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.inspection import controller_manager, kueue, preemption
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
@@ -98,6 +99,7 @@ class _Loader:
                 if document.raw["kind"] == "ResourceClaim":  # in a cluster, it still holds its devices
                     self._engine.observe(Applied(document.raw), EPOCH)
         self._prepare_preemption(now)
+        self._stop_start_times(now)
         plans = workloads.plans(inventory, self._defaults)
         if inventory.problems:
             raise InputError(dict.fromkeys(inventory.problems))
@@ -151,6 +153,15 @@ class _Loader:
         if uses_evictions(self._engine.options):
             for raw in budgets.with_status(self._inventory, self._pods):
                 self._engine.observe(Applied(raw), EPOCH)
+
+    def _stop_start_times(self, now: float) -> None:
+        """Only pods that are overdue at ``now`` count as such, however long a simulation plays."""
+        for index, pod in enumerate(self._pods):
+            if pod.starting_since is not None:
+                now = now or self._inventory.later()
+                overdue = is_overdue(pod, now, self._engine.options.grace)
+                since = EPOCH - (now - pod.starting_since) if overdue else None
+                self._pods[index] = replace(pod, starting_since=since)
 
     def _take(self, document: Document) -> None:
         """Check an object, and hand it to the engine or keep it for later. Raises `BadObject`."""

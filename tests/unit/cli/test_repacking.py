@@ -70,6 +70,18 @@ def test_simulate_plays_repacking(cli):
     assert cli.run("explain", "pod", "waiter", "-f", file, "--repack=true")[0] == 0
 
 
+def test_no_pod_moves_to_a_device_on_which_no_pod_starts(cli):
+    def moved_to(phase):
+        status = {"phase": phase, "startTime": "2025-01-01T00:00:00Z"}
+        other = o.pod("other", nodeName="n0", status=status), o.allocated(o.claim("other", "A"), pool="n0")
+        file = cli.file(*machines(2), *other, *running(["n1"]), *waiter(nodeSelector={HOST: "n1"}))
+        return [
+            move["newNode"] for move in cli.answer("simulate", "-f", file, "--repack=true").get("moves", [])
+        ]
+
+    assert (moved_to("Running"), moved_to("Pending")) == (["n0"], [])
+
+
 def test_simulate_makes_all_moves_of_a_plan(cli):
     file = cli.file(*machines(3), *running(("n0", "n1", "n2") * 2), *waiter())
     content = cli.answer("simulate", "-f", file, "--repack=true")

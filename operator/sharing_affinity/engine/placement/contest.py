@@ -30,6 +30,8 @@ class Winner(NamedTuple):
     node: Node
     solution: Solution
     victims: tuple[PodKey, ...] = ()
+    avoided: str = ""
+    """The node whose device would have won, if pods started on it."""
 
 
 @dataclass(slots=True, eq=False)
@@ -151,6 +153,12 @@ class Contest:
             for i, entry in enumerate(entries)
         ]
 
+    def is_as_wished(self, winner: Winner, rival: Contest, other: Winner) -> bool:
+        """Whether a winner is as good in what the pod states as that of another contest."""
+        choices = [rival._choices_at(*other[:2]), self._choices_at(*winner[:2])]
+        table = self._scorer.table([other.node, winner.node], choices)
+        return 1 in packing.rivals(table, 0, stated_spread=not self._scorer.spreads_by_default, reserve=False)
+
     def _table(self, entries: Sequence[_Entry]) -> Table:
         return self._scorer.table([entry.node for entry in entries], [entry.choices for entry in entries])
 
@@ -173,10 +181,13 @@ class Contest:
         entry.solution = attempt.search(entry.node)
         entry.failed = entry.solution is None
         if entry.solution is not None and promise:
-            entry.choices = self._settled + _choices(attempt.pod_claims.ours, entry.solution)
-            if self._hoped:
-                entry.choices += _choices(attempt.pod_claims.others, attempt.ordinary[entry.node.name])
+            entry.choices = self._choices_at(entry.node, entry.solution)
         return not entry.failed and entry.choices == promise
+
+    def _choices_at(self, node: Node, solution: Solution) -> tuple[int, ...]:
+        claims = self._attempt.pod_claims
+        ordinary = _choices(claims.others, self._attempt.ordinary[node.name]) if self._hoped else ()
+        return self._settled + _choices(claims.ours, solution) + ordinary
 
     def _allocated_choices(self) -> Iterator[int]:
         for claim in self._attempt.pod_claims.allocated:

@@ -3,16 +3,22 @@
 1. The nominated node wins if it fits.
 2. Otherwise the best node that fits: :mod:`sample` draws nodes, and :mod:`contest` ranks them.
 3. If none fits, the node where preemption does the least harm.
+
+A winner with a device on which no pod starts is chosen once more without such devices (:mod:`avoidance`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
 from itertools import chain
 
+from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.api import Node
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.avoidance import Avoidance, is_to_avoid
 from sharing_affinity.engine.placement.contest import Contest, Winner
 from sharing_affinity.engine.placement.node_order import Choice, ordered
 from sharing_affinity.engine.placement.sample import ALL_NODES, Sample
@@ -27,10 +33,43 @@ def best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
     if not state.options.scoring:
         return _first(attempt, (node for node, _ in ordered(state, pod, choice, attempt.now)))
     if pod.nominated_node in state.nodes and (winner := _first(attempt, [state.nodes[pod.nominated_node]])):
-        return winner
+        return _on_its_node(attempt, winner)
     scorer = Scorer(attempt)
     contest = Contest(attempt, scorer, choice.supplies)
-    return next(filter(None, map(contest.winner, Sample(attempt, scorer, choice).batches())), None)
+    winner = next(filter(None, map(contest.winner, Sample(attempt, scorer, choice).batches())), None)
+    if winner is None or not is_to_avoid(attempt, winner.solution):
+        return winner
+    other = _elsewhere(attempt, choice, contest, winner) if state.options.packing else None
+    return other or _on_its_node(attempt, winner)
+
+
+def _elsewhere(attempt: Attempt, choice: Choice, contest: Contest, first: Winner) -> Winner | None:
+    """Choose among all nodes again, without the devices on which no pod starts."""
+    avoidance = Avoidance(attempt, first)
+    again, choice = avoidance.attempt, avoidance.narrowed(choice)
+    scorer = Scorer(again)
+    second = Contest(again, scorer, choice.supplies)
+    with suppress(Abort):  # an extractor fails on a node that the pod does not need
+        winner = next(filter(None, map(second.winner, Sample(again, scorer, choice).batches())), None)
+        if winner is not None and second.is_as_wished(winner, contest, first):
+            return avoidance.accept(winner)
+    return None
+
+
+def _on_its_node(attempt: Attempt, first: Winner) -> Winner:
+    """Replace the devices on which no pod starts by others of the same node, if it has some."""
+    if not attempt.state.options.scoring or not is_to_avoid(attempt, first.solution):
+        return first
+    avoidance = Avoidance(attempt, first)
+    with suppress(Abort):
+        solution = avoidance.attempt.search(first.node)
+        if solution is not None and _alternatives(solution) == _alternatives(first.solution):
+            return avoidance.accept(first._replace(solution=solution)) or first
+    return first
+
+
+def _alternatives(solution: Solution) -> dict[tuple[int, int], str]:
+    return {request: leaf.name for request, leaf in solution.selected.items()}
 
 
 def _first(attempt: Attempt, nodes: Iterable[Node]) -> Winner | None:
@@ -44,7 +83,7 @@ def best_preempting(attempt: Attempt) -> Winner | None:
     """Choose among the nodes that `best_fitting` found crowded."""
     for node, victims in _by_harm(attempt):
         if (solution := attempt.search(node)) is not None:
-            return Winner(node, solution, tuple(pod.key for pod in victims.pods))
+            return _on_its_node(attempt, Winner(node, solution, tuple(pod.key for pod in victims.pods)))
     return None
 
 
@@ -80,6 +119,9 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
         filter(attempt.fits, chain([winner.node], (n for n in nodes if n is not winner.node)))
     )
     own, others = scores[0], sorted(scores[1:], key=lambda score: (-score.total, score.node))
+    if winner.avoided:
+        why = f"packing: no pod starts on the device that it would have shared on {winner.avoided}"
+        return Ranking(why, (replace(own, new_locks=winner.solution.new_locks), *others))
     why = _why(attempt, own, others[0], contest.agreements) if others else "no other node fits"
     return Ranking(why, (own, *others))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, filterfalse
 from typing import Final
@@ -83,6 +83,19 @@ class Tier:
         if self.sieve is not None:
             names = filter(self.sieve.__getitem__, names)
         return filter(self.__contains__, names)
+
+
+class Narrowed(Tier):
+    """The nodes of a tier that pass a further test."""
+
+    __slots__ = ("_passes",)
+
+    def __init__(self, tier: Tier, passes: Callable[[str], bool]) -> None:
+        super().__init__(tier.lists, tier._only)
+        self.sieve, self._passes = tier.sieve, passes
+
+    def __contains__(self, name: str) -> bool:
+        return super().__contains__(name) and self._passes(name)
 
 
 def _has(names: Sequence[str], name: str) -> bool:

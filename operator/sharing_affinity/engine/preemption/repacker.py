@@ -31,6 +31,7 @@ from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods,
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.moves import Move, Mover
+from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.plans import Plan
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.reader import RECENT, Stay
@@ -190,7 +191,9 @@ class Repacker:
 
     def _is_closed(self, closed: Collection[DeviceId], device: DeviceId) -> bool:
         state = self._state
-        return device in closed or device in state.plans.by_device or not state.ledger.occupancy(device).holds
+        if device in closed or device in state.plans.by_device or not state.ledger.occupancy(device).holds:
+            return True
+        return starts_no_pod(state, device, self._now)
 
     def _last_other_node(self, pod: Pod, home: Node | None) -> Collection[str | None]:
         where = self._state.usage.placements()

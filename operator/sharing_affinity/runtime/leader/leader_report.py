@@ -63,6 +63,7 @@ def encode(
         "withholdFailing": options.withhold_failing,
         "fenceSettleSeconds": options.fence_settle,
         "coolDownSeconds": options.cool_down,
+        "graceSeconds": options.grace,
         "packing": options.packing,
         "cleanReserve": options.clean_reserve,
         "mostAllocated": options.most_allocated,
@@ -113,6 +114,7 @@ def decode(raw: Mapping[str, Any]) -> Leader:
             options, spread_devices=report.integer("spreadDevices"), repack=report.flag("repack")
         )
         options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))
+        options = replace(options, grace=float(report.data.get("graceSeconds", options.grace)))
         repacked = report.integer("repackedDevices"), report.integer("movedPods")
         obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
         return Leader(holder, False, report.text("version"), options, obstacles, missing, repacked)

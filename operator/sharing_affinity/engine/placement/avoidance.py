@@ -1,0 +1,86 @@
+"""Keeps packing from filling a device on which no pod starts (`engine/state/never_started.py`).
+
+1. A decision is made as usual, and only the devices of its winner are checked. So other decisions pay little.
+2. If no pod starts on one of them, the decision is repeated with all such devices closed.
+3. The second winner counts if it is as good in what the pod states. Otherwise the pod gets the device.
+4. A setting that starts on none of several devices is probably at fault itself. It locks further devices only
+   while the reserve of clean devices stays.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import cache, partial
+from typing import Final, cast
+
+from sharing_affinity.allocator import Solution
+from sharing_affinity.allocator.model import Chosen
+from sharing_affinity.engine.placement import packing
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.contest import Winner
+from sharing_affinity.engine.placement.node_lists import Narrowed
+from sharing_affinity.engine.placement.node_order import Choice, Supply
+from sharing_affinity.engine.state.never_started import starts_no_pod
+from sharing_affinity.engine.state.node_index import is_used_up
+from sharing_affinity.locks import DeviceId, LockState
+
+_TRIES: Final = 3
+"""The number of devices after which the setting is suspected, by rule 4."""
+
+
+def is_to_avoid(attempt: Attempt, solution: Solution) -> bool:
+    """Whether a solution joins a device on which no pod starts."""
+    for results in solution.results:
+        for chosen in results:
+            if not chosen.leaf.spec.admin and starts_no_pod(attempt.state, chosen.candidate.id, attempt.now):
+                return True
+    return False
+
+
+class Avoidance:
+    """The second attempt for a pod, after ``first`` has won."""
+
+    def __init__(self, attempt: Attempt, first: Winner) -> None:
+        self._state, self._before, self._first = attempt.state, attempt, first
+        self._is_avoided = cache(partial(starts_no_pod, attempt.state, now=attempt.now))
+        self.attempt = attempt.again(self._is_closed)
+
+    def _is_closed(self, device: DeviceId) -> object:
+        closed = self._before.is_closed
+        return self._is_avoided(device) or (closed is not None and closed(device))
+
+    def narrowed(self, choice: Choice) -> Choice:
+        """Take the avoided devices out of the packed nodes, from which the sample draws first."""
+        return choice._replace(supplies=[[self._narrowed(way) for way in ways] for ways in choice.supplies])
+
+    def _narrowed(self, way: Supply) -> Supply:
+        passes = cache(partial(self._may_join, cast("Collection[object]", way.lock)))
+        return way._replace(packed=Narrowed(way.packed, passes), liked=Narrowed(way.liked, passes))
+
+    def _may_join(self, locks: Collection[object], name: str) -> bool:
+        """Whether a node has a device with one of these locks and some room, on which pods start."""
+        state = self._state
+        node_pools = state.pool_cache.node_pools(state.nodes[name]) if name in state.nodes else ()
+        for pool, device in ((one.pool, d) for one in node_pools if one.pool.affinity for d in one.devices):
+            occupancy = state.ledger.occupancy(device_id := (*pool.id, device.name))
+            compatible = (
+                (pool.driver, occupancy.keys) in locks if locks else occupancy.state is LockState.LOCKED
+            )
+            if compatible and not is_used_up(occupancy, device) and not self._is_avoided(device_id):
+                return True
+        return False
+
+    def accept(self, winner: Winner) -> Winner | None:
+        """Return the winner of the second attempt, unless rule 4 refuses it."""
+        state, name = self._state, winner.node.name
+        suspected = map(self._is_suspected, packing.newly_locked(state, winner.solution))
+        if not packing.keeps_reserve(state, winner.solution) and any(suspected):
+            return None
+        if name in self.attempt.ordinary:  # callers know only the first attempt
+            self._before.ordinary[name] = self.attempt.ordinary[name]
+        return winner._replace(avoided=self._first.node.name)
+
+    def _is_suspected(self, chosen: Chosen) -> bool:
+        ledger, driver = self._state.ledger, chosen.candidate.id[0]
+        locked = [d for d in ledger.devices() if d[0] == driver and ledger.occupancy(d).keys == chosen.keys]
+        return len(locked) >= _TRIES and all(map(self._is_avoided, locked))
