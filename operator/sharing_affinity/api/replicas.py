@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final, NamedTuple
 
+from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.api.reader import Fields, Reader, once, shared
 from sharing_affinity.api.resources import Amounts, stated_requests
 
@@ -19,9 +21,13 @@ class Replica(NamedTuple):
     unchanged: bool = False
     """Whether the spec is known to be as admission left it. A resize changes it, for example."""
     ready_since: str = ""
+    by_device: bool = False
+    """Whether the pod asks for the deletion cost of its device."""
+    cost: int | None = None
 
 
 NO_REPLICA: Final = Replica()
+DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
 _LISTS: Final = ("initContainers", "containers")
 _CONTAINER: Final[Fields] = dict.fromkeys(("name", "image", "resources"))
 
@@ -29,11 +35,18 @@ _CONTAINER: Final[Fields] = dict.fromkeys(("name", "image", "resources"))
 def read_replica(pod: Reader) -> Replica:
     metadata, conditions = pod.obj("metadata"), pod.obj("status").each("conditions")
     ready = (c for c in conditions if (c.data.get("type"), c.data.get("status")) == ("Ready", "True"))
+    annotations = metadata.obj("annotations").data
     return Replica(
         _read_containers(pod.obj("spec")),
         metadata.integer("generation") == 1 + metadata.has("deletionTimestamp"),  # a deletion counts too
         next((shared(condition.text("lastTransitionTime")) for condition in ready), ""),
+        annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
+        _cost(str(annotations[DELETION_COST])) if DELETION_COST in annotations else None,
     )
+
+
+def _cost(text: str) -> int:
+    return int(text) if re.fullmatch(r"-?[0-9]{1,10}", text) else 0
 
 
 def _containers(spec: Reader) -> tuple[Container, ...]:

@@ -30,6 +30,7 @@ from sharing_affinity.engine.releases import Releases
 from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
+from sharing_affinity.engine.rollouts import costs
 from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
 from sharing_affinity.engine.scaling.planner import NodePlanner
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
@@ -333,6 +334,10 @@ class Engine:
     def checked(self, check: FollowUp) -> None:
         """The API server shows the pod of a `Step.CHECK` without node and nomination. Its claim may move."""
         self._follow_ups.checked(check)
+
+    def missing_costs(self, owner_uid: str) -> list[tuple[Pod, int]]:
+        """The deletion costs to write to the pods of a controller."""
+        return costs.due(self._state, owner_uid)
 
     def withdrawn(self) -> tuple[str, ...]:
         """Assumed claims, by UID, whose devices were given back to kube-scheduler since the last call. Their

@@ -108,6 +108,7 @@ class _Result:
     follow_ups: tuple[FollowUp, ...] = ()
     review: Review | None = None
     wants_workloads: bool = False
+    wants_costs: bool = False
     notices: tuple[Notice, ...] = ()
     withdrawn: tuple[str, ...] = ()
     changes: Changes = field(default_factory=Changes)
@@ -162,7 +163,9 @@ class Controller:
         """When to search for each. Only the engine's thread uses them."""
         self._plan_turns = PlanTurns(clock)
         self.wants_workloads = asyncio.Event()
-        """Set while plans wait for controllers or templates to be read."""
+        """Set while the engine waits for controllers or templates to be read."""
+        self.wants_costs = asyncio.Event()
+        """Set while pods wait for their deletion costs."""
         self.reporting = Reporting(recorder, conditions, views, metrics, clock=clock, new_uuid=new_uuid)
         self.lost_writes = LostWrites(writer, self.ask, self._may_decide, clock)
         self.writes = ClaimWrites(
@@ -377,9 +380,10 @@ class Controller:
             result.review = self._plan_turns.take(engine, now)
             result.remaining = engine.extract(0)
         wanted = engine.workloads.objects.wanted
-        if not (orders.decide and engine.options.repack):
+        if not orders.decide:
             wanted.clear()  # nobody reads them
         result.wants_workloads = bool(wanted)
+        result.wants_costs = orders.decide and bool(engine.workloads.objects.lacking_costs)
         if orders.shown is not None:
             result.shown = orders.shown.look_up(engine, self._clock() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
@@ -417,6 +421,7 @@ class Controller:
                 answer.set_result(value)
         self._remaining, self._next_at = result.remaining, result.next_at
         (self.wants_workloads.set if result.wants_workloads else self.wants_workloads.clear)()
+        (self.wants_costs.set if result.wants_costs else self.wants_costs.clear)()
         self._metrics.extractor_evaluations.inc(result.evaluations)
         for seconds in result.durations:
             self._metrics.decision_seconds.observe(seconds)

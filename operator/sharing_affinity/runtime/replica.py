@@ -28,6 +28,7 @@ from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.runtime import (
     audit,
+    deletion_costs,
     mixed_keys,
     plan_rights,
     preflight,
@@ -288,8 +289,9 @@ class Replica:
                 plan_rights.follow(self.client, plan_rights.WORKLOADS, self._missing_rights),
                 "workload rights",
             )
-            pacer = Pacer(self.settings.qps / 2, self.settings.burst)
-            self._run(workload_reads.run(self.client, self.controller, pacer, self.metrics), "workloads")
+        pacer = Pacer(self.settings.qps / 2, self.settings.burst)
+        self._run(workload_reads.run(self.client, self.controller, pacer, self.metrics), "workloads")
+        self._run(deletion_costs.run(self.client, self.controller, self._views_pacer), "deletion costs")
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")
         self._run(self.conditions.run(), "conditions")

@@ -1,4 +1,4 @@
-"""Reads the controllers and templates that repacking asks for. Allocation never waits for this."""
+"""Reads the controllers and templates that the engine asks for. Allocation never waits for this."""
 
 from __future__ import annotations
 

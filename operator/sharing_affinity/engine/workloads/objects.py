@@ -52,14 +52,20 @@ class WorkloadObjects:
         """When each object was asked for, and whether it was not found."""
         self.revision = 0
         """Grows with each call of `note`."""
+        self.lacking_costs: dict[str, None] = {}
+        """The UIDs of the controllers with a pod that may wait for its deletion cost."""
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
         """A pod has changed."""
+        if pod is not None and lacks_cost(pod):
+            self.lacking_costs[pod.owner_uid] = None
         if before and pod and _ties(before) == _ties(pod):
             return
         if before is not None and before.claims and before.owner_uid:
             _discard(self._members, workload_of(before), before.key)
             _discard(self._owned, before.owner_uid, before.key)
+            if pod is None and before.owner_uid not in self._owned:
+                self.lacking_costs.pop(before.owner_uid, None)
         if pod is not None and pod.claims and pod.owner_uid and (workload := workload_of(pod)):
             self._members.setdefault(workload, {})[pod.key] = None
             self._owned.setdefault(pod.owner_uid, {})[pod.key] = None
@@ -67,6 +73,9 @@ class WorkloadObjects:
     def pods_of(self, workload: Ref) -> list[Pod]:
         """The pods of all revisions that have not finished."""
         return [pod for key in self._members.get(workload, ()) if not (pod := self._pods[key]).finished]
+
+    def owned_by(self, owner_uid: str) -> list[Pod]:
+        return [self._pods[key] for key in self._owned.get(owner_uid, ())]
 
     def any_pod_of(self, owner_uid: str) -> Pod | None:
         return next((self._pods[key] for key in self._owned.get(owner_uid, ())), None)
@@ -104,6 +113,12 @@ class WorkloadObjects:
                 view = parse(raw)
                 named = Ref(raw["kind"], *view.meta.key)
                 self.views[named], self._reads[named] = view, self._reads[ref]
+
+
+def lacks_cost(pod: Pod) -> bool:
+    """Only ReplicaSets and ReplicationControllers read the cost."""
+    asks = pod.replica.by_device and pod.replica.cost is None and pod.owner.startswith("Replica")
+    return asks and bool(pod.node_name) and not (pod.meta.deleting or pod.finished)
 
 
 def _ties(pod: Pod) -> object:

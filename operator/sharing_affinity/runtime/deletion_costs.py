@@ -1,0 +1,75 @@
+"""Writes the deletion costs of pods that ask for one, with the requests that allocations leave over."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import Any, Final
+
+import structlog
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube.client import JSON_PATCH, Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import PODS
+from sharing_affinity.runtime.process.pacing import Pacer
+
+GATHER: Final = 0.5
+"""Seconds between two rounds. Pods that start together are then ordered together."""
+RETRY: Final = 30.0
+_PATH: Final = "/metadata/annotations/" + DELETION_COST.replace("/", "~1")
+
+log = structlog.get_logger("deletion-costs")
+
+
+async def run(client: Client, controller: Controller, pacer: Pacer) -> None:
+    """Serve the engine until cancelled. A controller whose pods cannot be written delays no other."""
+    resting: dict[str, float] = {}
+    while True:
+        await controller.wants_costs.wait()
+        await asyncio.sleep(GATHER)
+        resting = {owner: until for owner, until in resting.items() if controller.now() < until}
+        for owner in await controller.ask(lambda engine: tuple(engine.workloads.objects.lacking_costs)):
+            if owner not in resting and not await _write_all(client, controller, pacer, owner):
+                resting[owner] = controller.now() + RETRY
+
+
+async def _write_all(client: Client, controller: Controller, pacer: Pacer, owner: str) -> bool:
+    failures: dict[str, str] = {}
+    for pod, cost in await controller.ask(lambda engine: engine.missing_costs(owner)):
+        await pacer.wait()
+        if not controller.wants_costs.is_set():
+            break
+        try:
+            path = PODS.item(*pod.key, "status")
+            raw = await client.request("PATCH", path, body=_patch(pod, cost), content_type=JSON_PATCH)
+        except (ApiError, NoAnswerError) as error:
+            status = error.status if isinstance(error, ApiError) else 0
+            if status != 404:
+                failures["/".join(pod.key)] = str(error)
+            if status not in (404, 422):
+                break
+        else:
+            await controller.ask(partial(_show, raw, controller.now()))
+    if failures:
+        name, problem = failures.popitem()
+        log.warning("deletion cost not written", pod=name, problem=problem)
+        return False
+    return True
+
+
+def _patch(pod: Pod, cost: int) -> list[dict[str, Any]]:
+    """Fails if the pod has a cost by now. Other changes, such as the kubelet's, cause no conflict."""
+    return [
+        {"op": "test", "path": "/metadata/uid", "value": pod.meta.uid},
+        {"op": "test", "path": _PATH, "value": None},
+        {"op": "add", "path": _PATH, "value": str(cost)},
+    ]
+
+
+def _show(raw: dict[str, Any], now: float, engine: Engine) -> None:
+    """The next round must know the cost, also if the watch is behind."""
+    engine.observe(Applied(raw), now)
