@@ -111,7 +111,7 @@ class Simulation:
 
     def settled_on(self, pod: Pod) -> str | None:
         """The node of a pod that needs no decision, because all its claims are allocated."""
-        claims = (self.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims if entry.claim)
+        claims = (self.claims.get((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
         if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
             return pod.node_name
         return self.engine.pinned_node(pod.key) or None

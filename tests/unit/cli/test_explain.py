@@ -121,6 +121,16 @@ def test_answers_name_the_mistake(cli: Cli, objects: list[Json], expected: list[
     assert "not extracted yet" not in out
 
 
+@pytest.mark.parametrize("others", [[], [{"name": "held", "resourceClaimName": "p"}]])
+def test_a_bound_pod_whose_template_is_missing_has_no_claim(cli, others):
+    entries = [*others, {"name": "nic", "resourceClaimTemplateName": "absent"}]
+    pod = o.pod("p", resourceClaims=entries, **BOUND)
+    file = cli.file(*o.equipped("node-a"), o.device_class(), HELD, pod)
+    content = cli.answer("explain", "pod", "p", "-f", file, code=1)
+
+    assert (content["node"], content["message"]) == (None, "ResourceClaimTemplate absent does not exist")
+
+
 def test_a_gate_that_is_off_is_not_the_drivers_fault(cli: Cli) -> None:
     raws = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice(), o.claim("p", "A"), o.pod("p")]
     gates = ("--feature-gates", "DRASharingAffinity=false")
