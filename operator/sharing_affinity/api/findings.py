@@ -187,6 +187,16 @@ class Cause(Enum):
         "see the claim's Events with `kubectl describe resourceclaim {claim}`",
         Actor.DRIVER,
     )
+    PREPARE_FAILED = (
+        "the kubelet reports FailedPrepareDynamicResources: {problem}",
+        "correct the claim's config, or read the log of the driver on the node",
+        Actor.DRIVER,
+    )
+    NEVER_STARTED = (
+        "the pod holds its devices, and has been Pending on its node for longer than the operator's --grace",
+        "see its Events with `kubectl describe pod`",
+        Actor.OWNER,
+    )
     MIXED_KEYS = (
         "the pod shares device {device} with claims that have other keys",
         "delete the pods of the claims that are named first",
@@ -379,6 +389,13 @@ class Cause(Enum):
     SHARE_CLOSED = (
         "no device is closed for the pod, because its namespace has closed its share of the devices",
         "wait until other pods of the namespace have their devices, or raise the operator's --closed-share",
+        Actor.ADMINISTRATOR,
+    )
+    # Holders that do not end by themselves. This stands beside the reasons of the nodes, too.
+    HOLDERS_NEVER_STARTED = (
+        "{pods} pod(s) that hold {devices} never started",
+        "waiting may not help; run `kubectl sharing-affinity explain pod NAMESPACE/NAME` for them, then "
+        "correct or delete their workload",
         Actor.ADMINISTRATOR,
     )
     # A device on a node that the pod excludes. These stand beside the reasons of the nodes, too.

@@ -34,7 +34,7 @@ examples:
   sharing-affinity explain pod web-0 -f objects.yaml
   sharing-affinity explain pod web-0 --lock-preemption=evict      what if?
 
-Exit code: 0 if each pod is or can be placed, 1 if not.
+Exit code: 0 if each pod is or can be placed, 1 if not or if it never started.
 """
 
 
@@ -102,7 +102,7 @@ def run(args: argparse.Namespace) -> int:
         show_ranking,
     )
     from sharing_affinity.inspection import controller_manager, foresight, offline
-    from sharing_affinity.inspection.explanation import OUTAGE, explanation, finding_fields
+    from sharing_affinity.inspection.explanation import explanation, finding_fields, is_fine
     from sharing_affinity.manifests.documents import warn
 
     namespace, _, name = _target(args.target).rpartition("/")
@@ -150,7 +150,7 @@ def run(args: argparse.Namespace) -> int:
         pod["finding"] == finding_fields(simulation.outage) for pod in pods if name
     ):
         print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
-    return GOOD if all(pod["node"] is not None and pod["reason"] != OUTAGE for pod in pods) else FINDINGS
+    return GOOD if all(map(is_fine, pods)) else FINDINGS
 
 
 async def _load(
@@ -158,7 +158,7 @@ async def _load(
 ) -> tuple[str, Simulation, list[dict[str, Any]]]:
     """Read the cluster, and why the pods in question lack claims."""
     from sharing_affinity.cli import _access, _live
-    from sharing_affinity.inspection import claim_creation
+    from sharing_affinity.inspection import claim_creation, failed_starts
     from sharing_affinity.runtime.kube.snapshot import Sight
 
     namespace, simulation, unseen = await _live.load(client, namespace, args)
@@ -169,6 +169,10 @@ async def _load(
     )
     if not await claim_creation.read(client, simulation, pods):
         unseen += _access.as_json(Sight([], (), (claim_creation.EVENTS,)))
+    named = simulation.every_pod.get((namespace, name))
+    if not await failed_starts.read(client, simulation, [named] if named else []):
+        means = "the kubelet's error for a pod that never started is not known"
+        unseen.append({"kind": claim_creation.EVENTS.kind, "namespace": None, "means": means})
     return namespace, simulation, unseen
 
 

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from sharing_affinity.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
+    from sharing_affinity.inspection.unstarted_holders import Unstarted
     from sharing_affinity.runtime.kube.client import Client
 
 _EPILOG = """\
@@ -33,8 +34,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser = subparsers.add_parser(
         "locks",
         help="show which devices are locked, and by whom",
-        description="Show each device of each affinity pool: its lock, free capacity, claims, and the pod "
-        "that it is closed for. The locks are derived from the claims; no operator has to run.",
+        description="Show each device of each affinity pool: its lock, free capacity, claims, holders that "
+        "never started, and the pod that it is closed for. The locks are derived from the claims; no "
+        "operator has to run.",
         epilog=_EPILOG,
     )
     add = parser.add_argument
@@ -61,12 +63,15 @@ def run(args: argparse.Namespace) -> int:
         from sharing_affinity.cli import simulate
         from sharing_affinity.engine import Options
         from sharing_affinity.engine.types import LockPreemption
+        from sharing_affinity.inspection import unstarted_holders
 
         # The engine only reads the plans that pods have stored.
         options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
         simulation = simulate.load_files(args, options)
-        simulation.engine.settle()
-        show(simulation.engine.lock_table(), [], args)
+        engine = simulation.engine
+        engine.settle()
+        unstarted = unstarted_holders.among(simulation, engine.device_uses(engine.affinity_pools()))
+        show(engine.lock_table(), [], args, unstarted)
         return GOOD
     from sharing_affinity.cli import _access
 
@@ -79,7 +84,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     import asyncio
     from dataclasses import replace
 
-    from sharing_affinity.cli import _access, _closed
+    from sharing_affinity.cli import _access, _pending_pods
     from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.inspection import leadership
     from sharing_affinity.runtime.kube import kinds, snapshot
@@ -95,15 +100,16 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     for raw in sight.objects:
         engine.observe(Applied(raw), time.time())
     snapshot.settle(engine)
-    closed = _closed.ClosedDevices(client, namespace)
-    await closed.read(options)
+    pods = _pending_pods.PendingPods(client, namespace, engine)
+    await pods.read(options)
     locks, shown = engine.lock_table(), None
 
     def show_changes() -> None:
         nonlocal shown
-        if (table := closed.mark(locks)) != shown:
-            shown = table
-            show(table, unseen + closed.unseen, args)
+        table = pods.mark(locks)
+        if (content := [as_json(pool, pods.unstarted) for pool in table]) != shown:
+            shown = content
+            show(table, unseen + pods.unseen, args, pods.unstarted)
 
     async def follow_locks() -> None:
         nonlocal locks
@@ -112,12 +118,17 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
             show_changes()
 
     show_changes()
-    _access.warn(unseen + closed.unseen)
+    _access.warn(unseen + pods.unseen)
     if args.watch:
-        await asyncio.gather(follow_locks(), closed.follow(show_changes))
+        await asyncio.gather(follow_locks(), pods.follow(show_changes))
 
 
-def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argparse.Namespace) -> None:
+def show(
+    table: Iterable[Any],
+    unseen: Sequence[Mapping[str, Any]],
+    args: argparse.Namespace,
+    unstarted: Unstarted | None = None,
+) -> None:
     """Print the table."""
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.engine import DeviceState
@@ -126,7 +137,7 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
 
     every = list(table)
     wanted = [locks for locks in every if _wanted(locks, args.pool)]
-    pools = [as_json(locks) for locks in wanted]
+    pools = [as_json(locks, unstarted) for locks in wanted]
     if args.pool and not pools and not args.watch:
         known = [name for locks in every for name in (locks.pool, f"{locks.driver}/{locks.pool}")]
         raise CommandError(f'affinity pool "{args.pool}" not found{suggestion(args.pool, known)}')
@@ -161,17 +172,40 @@ def show(table: Iterable[Any], unseen: Sequence[Mapping[str, Any]], args: argpar
                 print(f"device {name}/{device.device}: closed for pod {'/'.join(device.closed_for)}")
         if not locks.status:
             print(formats.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
+    _show_unstarted(pools, wide)
     sys.stdout.flush()
+
+
+def _show_unstarted(pools: Iterable[Mapping[str, Any]], wide: bool) -> None:
+    from sharing_affinity.api.keys import some
+    from sharing_affinity.cli._printing import formats, plans
+
+    example = ""
+    for pool, device in ((one, device) for one in pools for device in one["devices"]):
+        if found := [holder["neverStarted"] for holder in device["holders"] if "neverStarted" in holder]:
+            pods = sorted({plans.pod_name(pod) for of_holder in found for pod in of_holder})
+            name = f"device {pool['driver']}/{pool['pool']}/{device['device']}"
+            share = f"{len(found)} of {len(device['holders'])} holder(s)"
+            listed = ", ".join(pods) if wide else some(pods)
+            print(formats.wrap(f"{name}: {share} never started: pod {listed}", "  ", ""))
+            example = example or pods[0]
+    if example:
+        print(formats.wrap(f"These holders keep their locks. For the reason run `explain pod {example}`."))
 
 
 def _wanted(locks: Any, pool: str | None) -> bool:
     return not pool or pool in (locks.pool, f"{locks.driver}/{locks.pool}")
 
 
-def as_json(locks: Any) -> dict[str, Any]:
+def as_json(locks: Any, unstarted: Unstarted | None = None) -> dict[str, Any]:
     """A pool of the lock table as JSON."""
     from sharing_affinity.engine.types import WITHDRAWN
     from sharing_affinity.inspection.preemption import pod_fields
+
+    def never_started(device: str, holder: Any) -> dict[str, Any]:
+        here = (unstarted or {}).get((locks.driver, locks.pool, device), {})
+        pods = here.get((holder.namespace, holder.name))
+        return {"neverStarted": [pod_fields(pod) for pod in pods]} if pods else {}
 
     return {
         "driver": locks.driver,
@@ -202,6 +236,7 @@ def as_json(locks: Any) -> dict[str, Any]:
                         "shareID": holder.share_id or None,
                         "keys": None if holder.keys is None else dict(holder.keys),
                         "consumed": dict(holder.consumed),
+                        **never_started(device.device, holder),
                     }
                     for holder in device.holders
                 ],

@@ -10,6 +10,7 @@ from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
 from sharing_affinity.engine.reports.waiting import Category, Waiting
+from sharing_affinity.inspection import unstarted_holders
 from sharing_affinity.inspection.preemption import pod_fields
 from sharing_affinity.inspection.simulation import JSON, Simulation
 
@@ -30,10 +31,12 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     drivers = []
     for name in sorted(names, key=lambda name: (not name, name)):
         emptied = [drain for drain in repacking.drains if drain.device.id[0] == name]
+        own = [device for device in devices if device.id[0] == name]
         drivers.append(
             {
                 "driver": name or None,
-                **_devices([device for device in devices if device.id[0] == name]),
+                **_devices(own),
+                **_never_started(simulation, own),
                 "waiting": _waiting(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
                 "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],
@@ -87,6 +90,13 @@ def _devices(devices: Sequence[DeviceUse]) -> JSON:
             for (_, keys), locked in locks
         ],
     }
+
+
+def _never_started(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    found = unstarted_holders.among(simulation, devices)
+    pods = unstarted_holders.pods_on(found, (device.id for device in devices))
+    alone = sum(unstarted_holders.hold_alone(found, device) for device in devices)
+    return {"neverStarted": {"pods": [*map(pod_fields, pods)], "devices": alone}} if pods else {}
 
 
 def _capacity(devices: Iterable[DeviceUse], uses: Iterable[Use]) -> JSON:

@@ -34,11 +34,11 @@ async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> b
         waiting.setdefault(pod.meta.namespace, []).append(pod)
     complete = True
     for namespace, here in waiting.items():
-        templates = await _listed(client, TEMPLATES, namespace)
-        events = await _listed(client, EVENTS, namespace, "reason=FailedResourceClaimCreation")
+        templates = await listed(client, TEMPLATES, namespace)
+        events = await listed(client, EVENTS, namespace, "reason=FailedResourceClaimCreation")
         existing = None if templates is None else {raw["metadata"]["name"] for raw in templates}
         messages: dict[str, list[str]] = {}
-        for event in sorted(events or (), key=_time, reverse=True):
+        for event in sorted(events or (), key=event_time, reverse=True):
             messages.setdefault(event["involvedObject"].get("uid", ""), []).append(event.get("message", ""))
         for pod in here:
             if finding := failure(pod, existing, messages.get(pod.meta.uid, ())):
@@ -75,12 +75,12 @@ def _templates(pod: Pod) -> dict[str, str]:
     return {e.name: e.template for e in pod.claims if e.template and not e.claim and not e.not_needed}
 
 
-def _time(event: JSON) -> tuple[str, str]:
+def event_time(event: JSON) -> tuple[str, str]:
     """The name of an Event ends with the nanoseconds of its first occurrence."""
     return event.get("lastTimestamp") or "", event["metadata"]["name"]
 
 
-async def _listed(client: Client, kind: Kind, namespace: str, fields: str = "") -> list[JSON] | None:
+async def listed(client: Client, kind: Kind, namespace: str, fields: str = "") -> list[JSON] | None:
     pages = snapshot.pages(client, replace(kind, within=namespace), fields)
     try:
         return [raw async for page in pages for raw in page.get("items") or ()]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -12,11 +13,13 @@ from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.inspection import (
     binding_conditions,
+    failed_starts,
     kueue,
     missing_keys,
     odd_holders,
     offline,
     preemption,
+    unstarted_holders,
 )
 from sharing_affinity.inspection.simulation import Simulation, elsewhere
 
@@ -108,9 +111,14 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
             }
             for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
+        plan = None
         if decision.outlook is not None:
             (plan,) = (plan for plan in simulation.engine.plans() if plan.pod == key)
             content.update(plan=preemption.plan_fields(plan), outlook=finding_fields(decision.outlook))
+        if plan is None or not plan.evicts:
+            closed = plan.devices if plan else ()
+            if holders := unstarted_holders.in_the_way(simulation, decision.diagnosis.nodes, closed):
+                content["neverStartedHolders"] = finding_fields(holders)
         if decision.advice is not None:
             content["suggestion"] = finding_fields(decision.advice)
         by_nodes = decision.finding is None and not brief
@@ -119,6 +127,11 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
                 kueue.blamed(pod, hidden) if key in simulation.in_topology else hidden
             )
     return content
+
+
+def is_fine(content: Mapping[str, Any]) -> bool:
+    """Whether an answer says that the pod runs, or is about to."""
+    return content["node"] is not None and content["reason"] != OUTAGE and "neverStarted" not in content
 
 
 def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, Any]:
@@ -131,8 +144,11 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
         if misfit is not None:
             return {"node": None, "message": elsewhere(node), "finding": finding_fields(misfit)}
     finding = odd_holders.mixed_with(engine, pod.key)
+    if failure := failed_starts.failure(simulation, pod):
+        return {"finding": finding_fields(finding or failure), "neverStarted": True}
     if finding is None and pod.phase == "Pending":
-        finding = _refusal(simulation, pod) or (Cause.BOUND() if pod.node_name else Cause.ALLOCATED())
+        ordinary = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
+        finding = failed_starts.refusal(simulation, pod) or ordinary
     return {"finding": finding and finding_fields(finding)}
 
 
@@ -146,18 +162,6 @@ def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
         here = [name for namespace, name in simulation.claims if namespace == pod.meta.namespace]
         return suggestion(names["claim"], [name for name in here if name != names["claim"]])
     return ""
-
-
-def _refusal(simulation: Simulation, pod: Pod) -> Finding | None:
-    """Why a driver did not prepare a device for a bound pod, as it says in the claim's status."""
-    for entry in pod.claims:
-        status = simulation.claims.get((pod.meta.namespace, entry.claim), {}).get("status") or {}
-        for device in status.get("devices") or ():
-            for condition in device.get("conditions") or ():
-                if condition["type"] == "Ready" and condition["status"] == "False":
-                    names = {"driver": device["driver"], "device": device["device"], "claim": entry.claim}
-                    return Cause.NOT_PREPARED(**names, problem=condition["message"] or condition["reason"])
-    return None
 
 
 def finding_fields(finding: Finding) -> dict[str, Any]:

@@ -59,6 +59,8 @@ class Simulation:
     """The pods that Kueue has admitted to a topology domain."""
     without_claim: dict[PodKey, Finding] = field(default_factory=dict)
     """Why the cluster's kube-controller-manager has not created the claim of a pod."""
+    not_prepared: dict[PodKey, Finding] = field(default_factory=dict)
+    """Why a kubelet has not prepared the devices of a pod, by its Events."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""

@@ -29,6 +29,8 @@ def show(content: JSON, *, wide: bool) -> None:
         if withdrawn := driver["unusable"].get("Withdrawn"):
             print(f"{withdrawn} device(s) are in use, and withdrawn. `locks` lists their holders.\n")
         _show_locks(driver["locks"], wide)
+        if "neverStarted" in driver:
+            _show_never_started(driver["neverStarted"], wide)
         _show_waiting(driver)
         _show_drains(driver["drains"], wide)
         if (could := driver["repacking"])["devices"]:
@@ -92,6 +94,15 @@ def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
 
 def _pod(pod: JSON) -> str:
     return f"{pod['namespace']}/{pod['name']}"
+
+
+def _show_never_started(found: JSON, wide: bool) -> None:
+    pods = [_pod(pod) for pod in found["pods"]]
+    listed = ", ".join(pods) if wide else keys.some(pods)
+    text = f"{len(pods)} pod(s) hold devices, but never started: {listed}."
+    if found["devices"]:
+        text += f" Without them, {found['devices']} device(s) would be clean."
+    print(formats.wrap(f"{text} For the reason run `explain pod {pods[0]}`."), end="\n\n")
 
 
 def _show_waiting(driver: JSON) -> None:

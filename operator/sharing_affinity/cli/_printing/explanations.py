@@ -11,13 +11,15 @@ from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
+_HOLDERS: Final = "neverStartedHolders"
 
 
 def show(content: Mapping[str, Any], wide: bool) -> None:
     pod, reason = f"pod {content['namespace']}/{content['name']}", event_reason(content)
     finding = content["finding"]
     if content["node"] is not None and reason != OUTAGE:
-        print(f"{pod}: {reason} on node {content['node']}")
+        never = ", but never started" if "neverStarted" in content else ""
+        print(f"{pod}: {reason} on node {content['node']}{never}")
         if content["devices"]:
             rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
             print()
@@ -57,6 +59,8 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
     if "outlook" in content:
         # The pod waits for its own devices, and no longer for any device.
         advice = {_with_reason(content["outlook"]): None} | {a: None for a in advice if a[0] != "nobody"}
+    if _HOLDERS in content:
+        advice = {_with_reason(content[_HOLDERS]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
     if advice:
         print("What to do:")
@@ -66,13 +70,13 @@ def show(content: Mapping[str, Any], wide: bool) -> None:
 
 def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:
     """Actor and advice of a finding that no table shows."""
-    return finding["actor"], f"{finding['reason']}: {finding['advice']}"
+    return finding["actor"], f"{_text(finding)}: {finding['advice']}"
 
 
 def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:
     """Print the plans of several pods, and each kind of suggestion once."""
     plans.show(pods)
-    for field in _SUGGESTIONS:
+    for field in (_HOLDERS, *_SUGGESTIONS):
         for pod in {pod[field]["cause"]: pod for pod in reversed(pods) if field in pod}.values():
             print(formats.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod[field])[1]}", "  ", ""))
 
