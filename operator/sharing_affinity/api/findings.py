@@ -353,6 +353,18 @@ class Cause(Enum):
         "wait until they end, or let the budget allow more disruptions",
         Actor.ADMINISTRATOR,
     )
+    GROUP_WITHOUT_PLAN = (
+        "the operator closes no device and evicts or moves no holder for the pod, because it is in PodGroup "
+        "{group}",
+        "add devices, or free some with `kubectl sharing-affinity drain device`; a higher priority does not "
+        "help",
+        Actor.ADMINISTRATOR,
+    )
+    GROUP_IN_THE_WAY = (
+        "the holders of {devices} have a lower priority, but the operator evicts no pod of PodGroup {group}",
+        "wait until the group ends, or delete its pods",
+        Actor.ADMINISTRATOR,
+    )
     PLAN_PAUSED = (
         "the operator keeps {devices} for this pod, although {problem}",
         "wait; if that lasts, the operator chooses again",

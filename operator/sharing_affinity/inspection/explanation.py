@@ -11,6 +11,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.command_errors import CommandError, suggestion
 from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
+from sharing_affinity.engine.preemption.obstacles import own_group
 from sharing_affinity.inspection import (
     binding_conditions,
     failed_starts,
@@ -119,8 +120,8 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
             closed = plan.devices if plan else ()
             if holders := unstarted_holders.in_the_way(simulation, decision.diagnosis.nodes, closed):
                 content["neverStartedHolders"] = finding_fields(holders)
-        if decision.advice is not None:
-            content["suggestion"] = finding_fields(decision.advice)
+        if advice := decision.advice or own_group(pod, decision.diagnosis.nodes, simulation.engine.options):
+            content["suggestion"] = finding_fields(advice)
         by_nodes = decision.finding is None and not brief
         if by_nodes and (hidden := simulation.engine.hidden_device(key, offline.EPOCH + after)):
             content["hidden"] = finding_fields(

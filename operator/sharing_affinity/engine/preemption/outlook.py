@@ -12,6 +12,7 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.preemption.admission import Admission, may_close
 from sharing_affinity.engine.preemption.coming_room import is_room_coming
 from sharing_affinity.engine.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.preemption.obstacles import budget_against_moves, group_against_evictions
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
 from sharing_affinity.engine.preemption.repacker import Repacker
 from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
@@ -91,6 +92,12 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         if wished and (budget := Allowance.beside_plans(state, None).obstacle(wished.victims)):
             name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
             return Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
+        devices = own.content.devices if own else closing.devices if closing else ()
+        if mode == LockPreemption.EVICT and (group := group_against_evictions(state, pod, devices)):
+            return group
+    repacks = state.options.repack and may_close(attempt) and admission.may_disrupt(pod, attempt.now)
+    if repacks and (forbidden := budget_against_moves(admission, attempt)):
+        return forbidden
     if pod.meta.uid in state.plans.evicted and not state.plans.evicts_for(pod):
         return Cause.EVICTED_IN_VAIN()
     unplanned = closing and pod.key not in state.plans.by_pod
@@ -110,7 +117,12 @@ def _spread_out(state: ClusterState, planner: Planner, repacker: Repacker) -> Fi
     locks = [lock for lock in loose_locks(state) if lock.devices[0].id[0] in drivers and has_replicas(lock)]
     if not (devices := sum(lock.surplus for lock in locks)):
         return None
-    stays = (repacker.objection(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
+
+    def why_stays(pods: Collection[Pod]) -> str | None:
+        groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
+        return next(groups, None) or repacker.objection(pods)
+
+    stays = (why_stays(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
     usual = Counter(filter(None, stays)).most_common(1)
     return Cause.SPREAD_OUT(devices=devices, why=f"; a holder stays because {usual[0][0]}" if usual else "")
 
