@@ -1,4 +1,4 @@
-"""``sharing-affinity explain pod NAME``: why a pod is pending, with equal reasons folded.
+"""``sharing-affinity explain``: why a pod or the pods of a workload are pending, with equal reasons folded.
 
 Against a cluster it asks with the caller's own rights, and says what it could not see and what that means for
 the answer.
@@ -9,26 +9,30 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from sharing_affinity.cli import _explain_target
 from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 
 if TYPE_CHECKING:
-    from sharing_affinity.inspection.simulation import Simulation
+    from sharing_affinity.api import Pod
+    from sharing_affinity.api.selectors import LabelSelector
+    from sharing_affinity.cli._explain_target import Target
+    from sharing_affinity.inspection.simulation import JSON, Simulation
+    from sharing_affinity.inspection.workload_pods import Subject
     from sharing_affinity.runtime.kube.client import Client
 
 
-KINDS = ("pod", "pods", "po")
-_WORKLOADS = {
-    "deploy", "deployment", "rs", "replicaset", "sts", "statefulset", "ds", "daemonset", "job", "cronjob",
-}  # fmt: skip
-"""Kinds that people may name instead of their pods."""
+KINDS = _explain_target.POD_WORDS
+_FOR_PROGRAMS = ("json", "yaml")
 _SUGGESTIONS = 10
 """A table of pods has suggestions only for this many, by priority. Each costs a search for victims."""
 _EPILOG = """\
 examples:
   sharing-affinity explain pod web-0            also: pod/web-0, po web-0
+  sharing-affinity explain deployment/web       also: deploy web, sts/db, job/a
+  sharing-affinity explain -l app=web           all pods with this label
   sharing-affinity explain pods -A              all pending pods with claims
   sharing-affinity explain pod web-0 -o wide    each node and device, or scores
   sharing-affinity explain pod web-0 -f objects.yaml
@@ -47,95 +51,135 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
         "can do it. If the pod could be placed now, show the devices that it would get. With files, explain "
         "the outcome of simulate. In a cluster, the flags for decisions default to the settings of the "
-        "leading operator.",
+        "leading operator. For a workload or a selector, pods with equal answers are grouped.",
         epilog=_EPILOG,
     )
     target = parser.add_argument(
         "target",
         nargs="*",
-        metavar="pod [NAME]",
-        help="the pod; without a name, all pending pods with claims",
+        metavar="KIND [NAME]",
+        help="a pod, deployment, statefulset, daemonset, replicaset, replicationcontroller, job or cronjob; "
+        "without a name, all pending pods with claims",
     )
     target.completer = _complete  # type: ignore[attr-defined]
+    parser.add_argument(
+        "-l",
+        "--selector",
+        type=_selector,
+        metavar="SELECTOR",
+        help="explain the pods with these labels, such as app=web or 'tier in (a,b),!canary'",
+    )
     scope = parser.add_mutually_exclusive_group()
-    scope.add_argument("-n", "--namespace", help="namespace of the pod (default: that of the context)")
-    scope.add_argument("-A", "--all-namespaces", action="store_true", help="pending pods of all namespaces")
+    scope.add_argument("-n", "--namespace", help="namespace to look in (default: that of the context)")
+    scope.add_argument("-A", "--all-namespaces", action="store_true", help="look for pods in all namespaces")
     _arguments.add_output(parser, wide="has each node and device on its own line, and shows why a node won")
     simulate.add_cluster_or_files(parser)
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    """The pod first: ``-f FILE... pod NAME`` would take the pod for a file."""
-    words = list(argv)
-    for at, word in enumerate(words):
-        if word.partition("/")[0] in KINDS and words[at - 1 : at] not in (["-k"], ["--kustomize"]):
-            end = at + 1
-            if word in KINDS:
-                while end < len(words) and not words[end].startswith("-"):
-                    end += 1
-            return [*words[at:end], *words[:at], *words[end:]]
-    return words
+    return _explain_target.target_first(argv)
 
 
-def _target(words: Sequence[str]) -> str:
-    """The pod's name, perhaps with its namespace; empty for all pods."""
-    named = words[1:] if words and words[0] in KINDS else words
-    kind = words[0].partition("/")[0] if words else ""
-    if kind not in words[-1:] and {kind, kind.removesuffix("s")} & _WORKLOADS:
-        raise CommandError("explains only pods; for all pending pods run `sharing-affinity explain pods`")
-    if len(named) > 1:
-        raise CommandError(f'can only explain "pod NAME", not "{" ".join(words)}"')
-    word = named[0] if named else ""
-    kind, slash, name = word.partition("/")
-    return name if slash and kind in KINDS else word
+def _selector(text: str) -> LabelSelector:
+    from sharing_affinity.api.selector_text import parse_selector
+
+    try:
+        return parse_selector(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+
+
+class _Question(NamedTuple):
+    """The pods to explain. ``namespace`` is None for all namespaces."""
+
+    namespace: str | None
+    pod: str
+    workload: Subject | None
+    selector: LabelSelector | None
+
+    def pods(self, simulation: Simulation) -> list[Pod]:
+        from sharing_affinity.inspection.workload_pods import live_pods
+
+        if self.workload:
+            return self.workload.pods(simulation)
+        if self.selector:
+            return [pod for pod in live_pods(simulation, self.namespace) if self.selector.matches(pod.labels)]
+        here = (pod for key, pod in sorted(simulation.every_pod.items()) if self.namespace in (None, key[0]))
+        if self.pod:
+            return [pod for pod in here if pod.meta.name == self.pod]
+        return [pod for pod in here if pod.claims and not pod.node_name and not pod.finished]
+
+    @property
+    def where(self) -> str:
+        return "any namespace" if self.namespace is None else f'namespace "{self.namespace}"'
+
+
+def _question(target: Target, workload: Subject | None, args: argparse.Namespace) -> _Question:
+    namespace = None if args.all_namespaces and not target.name else target.namespace
+    return _Question(namespace, "" if workload else target.name, workload, vars(args).get("selector"))
 
 
 def run(args: argparse.Namespace) -> int:
-    """0: placed or placeable; 1: not; 2: no such pod, or bad files; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access, simulate
+    """0: placed or placeable; 1: not; 2: not found, or bad files; 3: no access to the cluster."""
+    from sharing_affinity.cli import _access
+    from sharing_affinity.inspection import foresight
+    from sharing_affinity.inspection.explanation import finding_fields, is_fine
+
+    target = _explain_target.parse(args.target)
+    if target.name and vars(args).get("selector"):
+        raise CommandError("give either a name or a selector (-l), not both")
+    if target.kind != "Pod" and args.all_namespaces:
+        raise CommandError(f"cannot find a {target.kind} by name in all namespaces; use -n NAMESPACE")
+    target = target._replace(namespace=target.namespace or args.namespace or "")
+    unseen: list[JSON] = []
+    if args.filename:
+        question, simulation = _of_files(target, args)
+    else:
+        question, simulation, unseen = _access.ask(args, lambda client: _of_cluster(client, target, args))
+        if args.lock_preemption or args.repack:
+            foresight.plan_all(simulation)  # otherwise only the stored plans are true
+    if question.workload or question.selector:
+        answers, is_whole = _explain_groups(simulation, question, unseen, args.output)
+    else:
+        explain = _explain_pod if question.pod else _explain_pending
+        answers, is_whole = explain(simulation, question, unseen, args.output), True
+    _access.warn(unseen)
+    shown = [answer["finding"] for answer in answers] if target.name or question.selector else []
+    if simulation.outage and finding_fields(simulation.outage) not in shown:
+        print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
+    return GOOD if is_whole and all(map(is_fine, answers)) else FINDINGS
+
+
+def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON], form: str) -> list[JSON]:
+    from sharing_affinity.cli._printing import explanations, formats
+    from sharing_affinity.inspection.explanation import explanation
+
+    content = explanation(simulation, (question.namespace or "", question.pod)) | {"unseen": unseen}
+    if form in _FOR_PROGRAMS:
+        sys.stdout.write(formats.as_text(content, form))
+    else:
+        explanations.show(content, wide=form == "wide")
+    return [content]
+
+
+def _explain_pending(
+    simulation: Simulation, question: _Question, unseen: list[JSON], form: str
+) -> list[JSON]:
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.cli._printing.explanations import (
         event_reason,
         outcome,
-        show,
         show_preemption,
         show_ranking,
     )
-    from sharing_affinity.inspection import controller_manager, foresight, offline
-    from sharing_affinity.inspection.explanation import explanation, finding_fields, is_fine
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.inspection.explanation import explanation
 
-    namespace, _, name = _target(args.target).rpartition("/")
-    namespace = namespace or args.namespace or ""
-    unseen: list[dict[str, Any]] = []
-    if args.filename:
-        simulation = simulate.load_files(args, simulate.options_of(args))
-        namespace = namespace or "default"
-        foresight.check_stored(simulation)
-        warn(controller_manager.stalled(offline.run(simulation)))
-    else:
-        namespace, simulation, unseen = _access.ask(args, lambda client: _load(client, namespace, name, args))
-        if args.lock_preemption or args.repack:
-            foresight.plan_all(simulation)  # otherwise only the stored plans are true
-    if name:
-        content = explanation(simulation, (namespace, name))
-        content["unseen"] = unseen
-        pods = [content]
-    else:
-        keys = [
-            key
-            for key, pod in sorted(simulation.every_pod.items())
-            if pod.claims and not pod.node_name and not pod.finished
-            and (args.all_namespaces or key[0] == namespace)
-        ]  # fmt: skip
-        first = sorted(keys, key=lambda key: -simulation.every_pod[key].priority)[:_SUGGESTIONS]
-        is_table = args.output not in ("json", "yaml")
-        pods = [explanation(simulation, key, brief=is_table and key not in first) for key in keys]
-        content = {"pods": pods, "unseen": unseen}
-    if args.output in ("json", "yaml"):
-        sys.stdout.write(formats.as_text(content, args.output))
-    elif name:
-        show(content, wide=args.output == "wide")
+    pending = question.pods(simulation)
+    first = [pod.key for pod in sorted(pending, key=lambda pod: -pod.priority)[:_SUGGESTIONS]]
+    is_table = form not in _FOR_PROGRAMS
+    pods = [explanation(simulation, pod.key, brief=is_table and pod.key not in first) for pod in pending]
+    if not is_table:
+        sys.stdout.write(formats.as_text({"pods": pods, "unseen": unseen}, form))
     elif pods:
         rows = [(f"{p['namespace']}/{p['name']}", event_reason(p) or "-", outcome(p)) for p in pods]
         formats.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
@@ -143,43 +187,83 @@ def run(args: argparse.Namespace) -> int:
         for pod in pods:
             show_ranking(pod)
     else:
-        where = "any namespace" if args.all_namespaces else f'namespace "{namespace}"'
-        print(f"no pending pods with claims in {where}")
-    _access.warn(unseen)
-    if simulation.outage and not any(
-        pod["finding"] == finding_fields(simulation.outage) for pod in pods if name
-    ):
-        print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
-    return GOOD if all(map(is_fine, pods)) else FINDINGS
+        print(f"no pending pods with claims in {question.where}")
+    return pods
 
 
-async def _load(
-    client: Client, namespace: str, name: str, args: argparse.Namespace
-) -> tuple[str, Simulation, list[dict[str, Any]]]:
-    """Read the cluster, and why the pods in question lack claims."""
+def _explain_groups(
+    simulation: Simulation, question: _Question, unseen: list[JSON], form: str
+) -> tuple[list[JSON], bool]:
+    """Returns an answer for each group, and whether the workload has the pods that it should have."""
+    from sharing_affinity.cli._printing import explanations, formats
+    from sharing_affinity.inspection import grouped_answers
+    from sharing_affinity.inspection.workload_pods import Lack
+
+    pods, workload = question.pods(simulation), question.workload
+    if workload:
+        lack = workload.lack(simulation, len(pods))
+    else:
+        lack = None if pods else Lack(f"no pods match the selector in {question.where}", intended=True)
+    content: JSON = {
+        "workload": workload.ref._asdict() if workload else None,
+        "message": lack.message if lack else "",
+        "groups": grouped_answers.groups(simulation, pods),
+        "unseen": unseen,
+    }
+    if form in _FOR_PROGRAMS:
+        sys.stdout.write(formats.as_text(content, form))
+    else:
+        explanations.show_groups(content, wide=form == "wide")
+    return [group["answer"] for group in content["groups"]], lack is None or lack.intended
+
+
+def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simulation]:
+    from sharing_affinity.api.controllers import Ref
+    from sharing_affinity.cli import simulate
+    from sharing_affinity.inspection import controller_manager, foresight, offline, workload_pods
+    from sharing_affinity.manifests.documents import warn
+
+    simulation = simulate.load_files(args, simulate.options_of(args))
+    foresight.check_stored(simulation)
+    warn(controller_manager.stalled(offline.run(simulation)))
+    target, workload = target._replace(namespace=target.namespace or "default"), None
+    if target.kind != "Pod":
+        workload = workload_pods.in_files(simulation, Ref(*target), args.namespace or "default")
+    return _question(target, workload, args), simulation
+
+
+async def _of_cluster(
+    client: Client, target: Target, args: argparse.Namespace
+) -> tuple[_Question, Simulation, list[JSON]]:
+    """Read the cluster, and why the pods in question lack claims or do not start."""
+    from sharing_affinity.api.controllers import Ref
     from sharing_affinity.cli import _access, _live
-    from sharing_affinity.inspection import claim_creation, failed_starts
+    from sharing_affinity.inspection import claim_creation, failed_starts, workload_pods
     from sharing_affinity.runtime.kube.snapshot import Sight
 
-    namespace, simulation, unseen = await _live.load(client, namespace, args)
-    pods = (
-        pod
-        for key, pod in simulation.every_pod.items()
-        if (key == (namespace, name) if name else args.all_namespaces or key[0] == namespace)
-    )
+    namespace, simulation, unseen = await _live.load(client, target.namespace, args)
+    target, workload = target._replace(namespace=namespace), None
+    if target.kind != "Pod":
+        workload = await workload_pods.in_cluster(client, simulation, Ref(*target))
+        if workload.forbidden:
+            means = "it is not known whether the workload lacks pods"
+            unseen.append({"kind": target.kind, "namespace": None, "means": means})
+    question = _question(target, workload, args)
+    pods = question.pods(simulation)
     if not await claim_creation.read(client, simulation, pods):
         unseen += _access.as_json(Sight([], (), (claim_creation.EVENTS,)))
-    named = simulation.every_pod.get((namespace, name))
-    if not await failed_starts.read(client, simulation, [named] if named else []):
+    if not await failed_starts.read(client, simulation, pods):
         means = "the kubelet's error for a pod that never started is not known"
         unseen.append({"kind": claim_creation.EVENTS.kind, "namespace": None, "means": means})
-    return namespace, simulation, unseen
+    return question, simulation, unseen
 
 
 def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[str]:
     """For the shell: the kind, then names of pods."""
     if not parsed_args.target:
-        return ["pod"]
+        return list(_explain_target.KIND_WORDS)
+    if _explain_target.workload_kind(parsed_args.target[0]):
+        return []
     from sharing_affinity.cli import _access
     from sharing_affinity.runtime.kube import kinds
 

@@ -54,6 +54,7 @@ def load(
     documents = read(files, recursive)
     version = version or kinds.kubernetes_version(documents, options.kubernetes_version)
     simulation = build(documents, replace(options, kubernetes_version=version), namespace)
+    simulation.documents = documents
     warn(simulation.warnings if documents else ["the input has no objects"])
     return simulation
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -11,6 +12,7 @@ from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import preemption
+from sharing_affinity.manifests.documents import Document
 from sharing_affinity.manifests.inventory import EPOCH
 from sharing_affinity.manifests.workloads import Plan
 
@@ -61,6 +63,8 @@ class Simulation:
     """Why the cluster's kube-controller-manager has not created the claim of a pod."""
     not_prepared: dict[PodKey, Finding] = field(default_factory=dict)
     """Why a kubelet has not prepared the devices of a pod, by its Events."""
+    documents: Sequence[Document] = ()
+    """The objects of the files as written, if there is no cluster."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""

@@ -1,9 +1,17 @@
-"""Evictions serve their pod on a busy cluster, with the real kube-scheduler and Eviction API."""
+"""Evictions serve their pod on a busy cluster, with the real kube-scheduler and Eviction API.
+
+The cluster has the controllers of Deployments, so `explain` of a workload is tested here too.
+"""
+
+import json
 
 import pytest
-from harness.operator import eventually, running
+from compatibility import schemas
+from harness import quotas
+from harness.operator import answer, command, eventually, running
 
 from e2e.api import STRATEGIC_PATCH
+from e2e.errors import ApiError
 
 pytestmark = pytest.mark.integration
 
@@ -160,3 +168,81 @@ def test_a_budget_is_named_and_keeps_a_holder_only_while_that_is_ready(stage, op
         )
         stage.until_bound("urgent")
         eventually("the Event", lambda: stage.events("db", "EvictedFromDevice"))
+
+
+def explained(stage, *words, caller=None):
+    argv = ("explain", *words, "-n", stage.namespace, "-o", "json")
+    done = command(caller or stage.cluster.kubeconfig, *argv)
+    content = json.loads(done.stdout)
+    schemas.validator("explain").validate(content)
+    return done.returncode, content
+
+
+def report(stage, pod, reason, message, **about):
+    """Write an Event as a kubelet does."""
+    about |= {"kind": "Pod", **{key: pod["metadata"][key] for key in ("namespace", "name", "uid")}}
+    name = f"{about['name']}.{reason.lower()}"
+    stage.create("v1", "events", name, involvedObject=about, reason=reason, message=message, type="Warning")
+
+
+def test_explain_takes_deployments_and_finds_the_holders_that_never_started(stage, operate, monkeypatch):
+    monkeypatch.setattr(stage, "_play", lambda pod: None)  # no pod starts
+    stage.nics(node := stage.node("n1", allocatable={"cpu": "8"}), ["eth1"])
+    viewer = stage.caller("viewer", role="sharing-affinity-view")
+
+    def deploy(name, replicas, subnet):
+        template = {"metadata": {"labels": {"app": name}}, "spec": stage.pod_spec((subnet,))}
+        spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
+        stage.create("apps/v1", "deployments", name, spec=spec)
+
+    def groups(*words, **options):
+        code, content = explained(stage, *words, **options)
+        causes = [(len(g["pods"]), (g["answer"]["finding"] or {}).get("cause")) for g in content["groups"]]
+        return code, causes
+
+    with operate("--grace=1", "--lock-preemption=off"):
+        deploy("typo", 2, "a")
+        stage.landed("typo", 2)
+        deploy("web", 3, "b")
+        eventually("the refusals", lambda: groups("deployment/web") == (1, [(3, None)]))
+        eventually("the grace", lambda: groups("deploy", "typo") == (1, [(2, "NEVER_STARTED")]))
+
+        holders = stage.pods("typo")
+        names = sorted(pod["metadata"]["name"] for pod in holders)
+        (group,) = explained(stage, "-l", "app=web", caller=viewer)[1]["groups"]
+        assert all(name in group["answer"]["neverStartedHolders"]["values"] for name in names)
+        assert "eth1: 2 of 2 holder(s) never started" in command(viewer, "locks", "--pool", node).stdout
+        (driver,) = answer(stage.cluster, "capacity", "--driver", stage.driver)["drivers"]
+        assert [pod["name"] for pod in driver["neverStarted"]["pods"]] == names
+
+        for pod in holders:
+            report(stage, pod, "FailedPrepareDynamicResources", "unknown field mut")
+        assert groups("deploy/typo") == (1, [(2, "PREPARE_FAILED")])
+        assert "unknown field mut" in explained(stage, "pod", names[0])[1]["finding"]["reason"]
+        unseen = explained(stage, "deploy/typo", caller=viewer)[1]["unseen"]
+        assert "Event" in [entry["kind"] for entry in unseen]
+        report(stage, holders[0], "Pulling", "Pulling image", fieldPath="spec.containers{main}")
+        assert sorted(groups("deploy/typo")[1]) == [(1, "NEVER_STARTED"), (1, "PREPARE_FAILED")]
+
+        deploy("idle", 0, "a")
+        assert explained(stage, "deploy/idle", caller=viewer)[1]["message"] == "it is scaled to 0"
+        assert (
+            explained(stage, "cj/night", caller=viewer)[1]["message"] == "it has no pods, or does not exist"
+        )
+        assert (
+            'did you mean "web"?' in command(viewer, "explain", "deploy/webb", "-n", stage.namespace).stderr
+        )
+        quotas.limit(stage.cluster, stage.namespace, {"pods": "0"})
+        eventually("the quota", lambda: is_refused(stage))
+        deploy("late", 1, "a")
+        eventually("the failure", lambda: "exceeded quota" in explained(stage, "deploy/late")[1]["message"])
+        assert groups("deploy/late") == (1, [])
+
+
+def is_refused(stage):
+    body = {"metadata": {"name": "dry"}, "spec": stage.pod_spec()}
+    try:
+        stage.cluster.request("POST", f"{stage.path('pod')}?dryRun=All", body)
+    except ApiError as error:
+        return "exceeded quota" in str(error)
+    return False

@@ -2,6 +2,7 @@
 
 import pytest
 from harness import objects as o
+from harness.apps import template, workload
 
 LONG_AGO, LATELY = "2025-01-01T00:00:00Z", o.EPOCH
 TYPO = {"namespace": "default", "name": "typo"}
@@ -82,3 +83,13 @@ def test_a_waiter_hears_only_of_holders_that_are_in_its_way(cli, subnet, flags, 
     content = cli.answer("explain", "pod", "waiter", "-f", file, *flags, code=1)
     assert ("neverStartedHolders" in content) == named
     assert cli.answer("capacity", "-f", file)["drivers"][0]["neverStarted"] == {"pods": [TYPO], "devices": 0}
+
+
+def test_the_pods_of_a_daemon_set_are_grouped_by_whether_their_holders_started(cli):
+    raws = [o.device_class(), template("b", o.claim("", "B")["spec"]), workload("DaemonSet", "agent", "b")]
+    for node, phase in (("n0", "Pending"), ("n1", "Pending"), ("n2", "Running")):
+        pod = o.pod(node, nodeName=node, status={"phase": phase, "startTime": LONG_AGO})
+        raws += [*o.equipped(node, "eth1"), o.allocated(o.claim(node, "A"), pool=node), pod]
+    groups = cli.answer("explain", "ds/agent", "-f", cli.file(*raws), code=1)["groups"]
+
+    assert [(len(g["pods"]), "neverStartedHolders" in g["answer"]) for g in groups] == [(2, True), (1, False)]

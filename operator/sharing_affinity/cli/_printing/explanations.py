@@ -8,19 +8,42 @@ from typing import Any, Final
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
-from sharing_affinity.inspection.explanation import OUTAGE
+from sharing_affinity.inspection.explanation import OUTAGE, is_fine
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
 _HOLDERS: Final = "neverStartedHolders"
 
 
-def show(content: Mapping[str, Any], wide: bool) -> None:
+def show_groups(content: Mapping[str, Any], wide: bool) -> None:
+    """Print the answer for a workload or a selector."""
+    workload, groups = content["workload"], content["groups"]
+    count = sum(len(group["pods"]) for group in groups)
+    fine = sum(len(group["pods"]) for group in groups if is_fine(group["answer"]))
+    parts = [f"{fine} of {count} pod(s) are or can be placed" if groups else "", content["message"]]
+    if stuck := sum(len(group["pods"]) for group in groups if "neverStarted" in group["answer"]):
+        parts[0] = f"{stuck} of {count} pod(s) never started"
+        parts[0] += f", and {count - fine - stuck} cannot be placed" if count > fine + stuck else ""
+    name = f"{workload['kind']} {plans.pod_name(workload)}: " if workload else ""
+    print(formats.wrap(name + "; ".join(filter(None, parts)), "  ", ""))
+    for group in groups:
+        print()
+        show(group["answer"], wide, group["pods"])
+
+
+def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, Any]] = ()) -> None:
+    """``alike`` are all pods that have this answer."""
     pod, reason = f"pod {content['namespace']}/{content['name']}", event_reason(content)
+    listed = ", ".join if wide else some
+    if alike[1:]:
+        pod = f"{len(alike)} pods ({listed([plans.pod_name(one) for one in alike])})"
     finding = content["finding"]
     if content["node"] is not None and reason != OUTAGE:
         never = ", but never started" if "neverStarted" in content else ""
-        print(f"{pod}: {reason} on node {content['node']}{never}")
-        if content["devices"]:
+        hosts = sorted({one["node"] for one in alike or [content]})
+        print(
+            formats.wrap(f"{pod}: {reason} on node{'s' * (len(hosts) > 1)} {listed(hosts)}{never}", "  ", "")
+        )
+        if content["devices"] and not alike[1:]:
             rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
             print()
             formats.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)

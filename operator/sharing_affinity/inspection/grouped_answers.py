@@ -1,0 +1,42 @@
+"""Groups the pods that get equal answers from ``explain``.
+
+A whole answer looks at every node, and searches for victims. So each pod gets a brief answer, and only the
+first pod of a group gets a whole one.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+
+from sharing_affinity.api import Pod
+from sharing_affinity.inspection.explanation import explanation, is_fine
+from sharing_affinity.inspection.preemption import pod_fields
+from sharing_affinity.inspection.simulation import JSON, Simulation
+
+_COMPARED = ("reason", "message", "finding", "requests", "plan", "neverStarted")
+"""The fields that make answers differ. Placed pods may have different nodes and devices."""
+
+
+def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
+    """The groups with a problem come first, and then the larger ones."""
+    found: dict[object, JSON] = {}
+    for pod in pods:
+        brief = explanation(simulation, pod.key, brief=True)
+        if (key := _likeness(simulation, pod, brief)) not in found:
+            found[key] = {"pods": [], "answer": explanation(simulation, pod.key)}
+        found[key]["pods"].append({**pod_fields(pod.key), "node": brief["node"]})
+    return sorted(found.values(), key=lambda group: (is_fine(group["answer"]), -len(group["pods"])))
+
+
+def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
+    """The answer without the names that each replica has for itself."""
+    text = json.dumps([brief.get(field) for field in _COMPARED])
+    for entry in pod.claims:
+        if entry.generated and (claim := simulation.claims.get((pod.meta.namespace, entry.claim))):
+            for own in filter(None, (claim["metadata"].get("uid"), entry.claim)):
+                text = text.replace(own, f"<{entry.name}>")
+    # Suggestions are not in a brief answer, and depend on these fields.
+    suggested = (pod.priority, pod.preempts, pod.group) if brief["node"] is None else None
+    # Each pod of a DaemonSet waits for the holders of another node.
+    return pod.meta.namespace, suggested, "neverStartedHolders" in brief, text
