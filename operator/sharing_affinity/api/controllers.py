@@ -51,6 +51,10 @@ class Controller:
     min_ready: int
     min_available: int | None
     """A Deployment that rolls removes old pods as long as more than this many are available."""
+    rolls: bool = False
+    """Whether it replaces old pods by itself, a few at a time."""
+    partition: int = 0
+    """A StatefulSet leaves the pods below this ordinal as they are."""
 
 
 def controller_of(pod: Pod) -> Ref | None:
@@ -75,6 +79,8 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     replicas = _retries(root) if kind == "Job" else spec.integer("replicas", 1)
     strategy, generation = spec.obj("strategy"), metadata.integer("generation")
     rolls = kind == "Deployment" and strategy.text("type") != "Recreate" and not spec.flag("paused")
+    update = spec.obj("updateStrategy")
+    partition = update.obj("rollingUpdate").integer("partition") + spec.obj("ordinals").integer("start")
     return Controller(
         meta=meta,
         kind=kind,
@@ -86,6 +92,8 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         observed=root.obj("status").integer("observedGeneration", generation) >= generation,
         min_ready=spec.integer("minReadySeconds"),
         min_available=replicas - rolling_bounds(strategy, replicas)[1] if rolls else None,
+        rolls=rolls or (kind in ("StatefulSet", "DaemonSet") and update.text("type") != "OnDelete"),
+        partition=partition,
     )
 
 

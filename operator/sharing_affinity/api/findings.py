@@ -338,6 +338,12 @@ class Cause(Enum):
         "wait; each is evicted when the replacement of the one before is ready",
         Actor.NOBODY,
     )
+    STALLED = (
+        "the rollout of {kind} {name} cannot finish: no new pod fits, and its strategy removes no further old "
+        "pod before a new one runs",
+        "{remedies}",
+        Actor.OWNER,
+    )
     ROOM_KEPT = (
         "the pod replaces one that was moved, and the operator keeps room for it",
         "wait until the old pod has ended",
@@ -454,6 +460,11 @@ class Cause(Enum):
     KEPT_OUT = (
         "device is closed for a pod that has a higher priority or has waited longer",
         "wait until that pod has its device, or add devices",
+        Actor.NOBODY,
+    )
+    KEPT_FOR_SUCCESSORS = (
+        "device is kept for the next pods of a workload that is restarting",
+        "wait a minute, or add devices",
         Actor.NOBODY,
     )
     NO_LOCK = (
@@ -687,7 +698,7 @@ class Finding:
         return f"{self}; {self.advice}"
 
 
-def fold(total: int, counts: Mapping[Finding, int]) -> str:
+def fold(total: int, counts: Mapping[Finding, int], *, advise: bool = True) -> str:
     """A line like kube-scheduler's: the number of nodes, how many of them have which problem, and the
     advice."""
     if not counts:
@@ -696,6 +707,8 @@ def fold(total: int, counts: Mapping[Finding, int]) -> str:
     listed = ", ".join(parts[:LISTED])
     if len(parts) > LISTED:
         listed += f", and {len(parts) - LISTED} more reasons"
+    if not advise:
+        return f"0/{total} nodes are available: {listed}."
     advice = min(counts, key=lambda finding: _RANK[finding.cause]).advice
     return f"0/{total} nodes are available: {listed}. {advice[0].upper()}{advice[1:]}."
 

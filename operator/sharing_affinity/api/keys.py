@@ -42,7 +42,7 @@ def cut(text: str, limit: int) -> str:
     return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
-def some(found: Sequence[str]) -> str:
-    """List the first three names, and count the others."""
-    more = f" and {len(found) - 3} more" if len(found) > 3 else ""
-    return ", ".join(found[:3]) + more
+def some(found: Sequence[str], listed: int = 3) -> str:
+    """List the first names, and count the others."""
+    more = f" and {len(found) - listed} more" if len(found) > listed else ""
+    return ", ".join(found[:listed]) + more

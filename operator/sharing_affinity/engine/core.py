@@ -31,6 +31,7 @@ from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
 from sharing_affinity.engine.rollouts import costs
+from sharing_affinity.engine.rollouts.stalls import Stalls
 from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
 from sharing_affinity.engine.scaling.planner import NodePlanner
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
@@ -89,7 +90,8 @@ class Engine:
         self._follow_ups = FollowUps(self._state)
         self._admission = Admission(self._state, self._placer)
         self._supervisor = Supervisor(self._state, self._admission)
-        self._cycle = SchedulingCycle(self._state, self._placer, self._admission)
+        self._stalls = Stalls(self._state, self._placer)
+        self._cycle = SchedulingCycle(self._state, self._placer, self._admission, self._stalls)
         self._node_planner = NodePlanner(self._state, self._placer, self._evaluations)
         self._releases = Releases(self._state)
         self._note = self._state.note
@@ -155,7 +157,7 @@ class Engine:
         """Decide until nothing changes. Time stands still, so back-offs are skipped."""
         pending = self._state.pending
         while True:
-            final_answer(lambda: self.plan(now), self.extract)
+            final_answer(lambda: self._admit(now), self.extract)
             if (turn := pending.next(now)) is None:
                 pending.hurry()
             if (turn := turn or pending.next(now)) is None:
@@ -205,7 +207,12 @@ class Engine:
         return self._cycle.explain(pod, now)
 
     def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
-        """Close devices for refused pods, until none is left or ``more()`` is false."""
+        """Close devices for refused pods and judge their rollouts, until ``more()`` is false."""
+        self._state.kept.sweep(now)
+        self._stalls.review(now, more)
+        self._admit(now, more)
+
+    def _admit(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
         while self._admission.busy and more() and (changes := self._admission.step(now)) is not None:
             self._note(changes)
 

@@ -22,6 +22,7 @@ from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.admission import Admission
 from sharing_affinity.engine.preemption.outlook import advice, outlook
 from sharing_affinity.engine.queue.pending_pods import FIRST_BACK_OFF, Parking, Turn
+from sharing_affinity.engine.rollouts.stalls import Stalls
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.services import service_of
@@ -49,9 +50,9 @@ def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
 class SchedulingCycle:
     """`Engine` describes the methods that it shares with this class."""
 
-    def __init__(self, state: ClusterState, placer: Placer, admission: Admission) -> None:
+    def __init__(self, state: ClusterState, placer: Placer, admission: Admission, stalls: Stalls) -> None:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
-        self._admission = admission
+        self._admission, self._stalls = admission, stalls
 
     def take(self, turn: Turn, now: float, new_uuid: Callable[[], str], decide: Decide) -> list[Decided]:
         """``decide`` is :meth:`Engine.decide`, which a subclass may override."""
@@ -63,6 +64,10 @@ class SchedulingCycle:
             pod = state.pods[key]
             apart = pod.meta.uid in state.plans.evicted or state.plans.moves.place_of(pod) is not None
             like = _Kin(like, service_of(pod), key if apart else None)
+        elif (service := service_of(state.pods[key])) in state.kept.workloads or (
+            service is not None and state.workload_objects.has_revisions(service)
+        ):
+            like = like, service  # devices are kept for it, or its answer may name it
         standing = state.pending.standing(like)
         if standing is not None and standing.answer is not None and key not in state.plans.by_pod:
             # An equal pod was refused, and no event since then could help.
@@ -112,6 +117,8 @@ class SchedulingCycle:
                 passing, shared, back_off = False, True, _BIND_BACK_OFF
             hints, retry_at = decision.hints | lasting, decision.retry_at
             common = decision
+            if _found_no_node(decision):
+                self._stalls.offer(self._state.pods[pod], now)
             if isinstance(like, _Kin) and _found_no_node(decision):
                 self._admission.offer(self._state.pods[pod])
                 chance = self._admission.next_chance(self._state.pods[pod], now)
@@ -140,6 +147,8 @@ class SchedulingCycle:
             return plan.refusal or plan.members.get(pod, decision)
         if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
             return guarded(decision)
+        if _found_no_node(decision) and (stall := self._stalls.known(self._state.pods[pod])) is not None:
+            return replace(decision, stall=stall)
         if pod in self._state.plans.by_pod and _found_no_node(decision):
             return replace(decision, outlook=outlook(self._state, self._state.plans.by_pod[pod]))
         return decision
@@ -148,6 +157,9 @@ class SchedulingCycle:
         decision = self.decide(pod, now, lambda: "", detail=1 << 30)
         if _found_no_node(decision):
             with suppress(NotReady):
+                workload = self._stalls.rolling(self._state.pods[pod])
+                if workload is not None and (stall := self._stalls.judge(workload, now)) is not None:
+                    return replace(decision, stall=stall, outlook=None)
                 return replace(
                     decision, advice=self._admission.attempt(pod, now, partial(advice, self._admission))
                 )

@@ -285,6 +285,8 @@ class Unplaced:
     """What preemption of locks does for the pod."""
     advice: Finding | None = None
     """Only from :meth:`Engine.explain`: the setting of the operator that would help."""
+    stall: Finding | None = None
+    """Why the pod's rollout cannot finish. Its remedies replace all other advice."""
 
     @property
     def message(self) -> str:
@@ -292,7 +294,9 @@ class Unplaced:
         if self.finding is not None:
             return self.finding.sentence
         if self.reason is Reason.NO_NODE:
-            nodes = fold(self.diagnosis.total_nodes, self.diagnosis.counts())
+            nodes = fold(self.diagnosis.total_nodes, self.diagnosis.counts(), advise=self.stall is None)
+            if self.stall is not None:
+                return f"{self.stall.sentence}. {nodes}"
             # First, because long messages are cut.
             return f"{self.outlook}. {nodes}" if self.outlook is not None else nodes
         return ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import cached_property
 
 from sharing_affinity.allocator import NodeError, Problem, Solution
@@ -15,10 +16,11 @@ from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.kept import KeptFrom
 from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NodeVerdict
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Unit, Victims
@@ -28,7 +30,10 @@ IsClosed = Callable[[DeviceId], object]
 
 
 class Attempt(NodeFit):
-    """By default, the plans of other pods say which devices are closed."""
+    """By default, the plans of other pods say which devices are closed.
+
+    Only decisions pass ``kept``. Planners do not, because they must not disturb pods for so short a wait.
+    """
 
     def __init__(
         self,
@@ -38,8 +43,9 @@ class Attempt(NodeFit):
         now: float,
         is_closed: IsClosed | None = None,
         population: Population | None = None,
+        kept: KeptFrom | None = None,
     ) -> None:
-        pod, self.is_closed = pod_claims.pod, is_closed
+        pod, self.is_closed, self._kept_from = pod_claims.pod, is_closed, kept
         super().__init__(pod, population or state.population, state.allocations(pod_claims.allocated))
         self.state, self.reader, self.pod_claims, self.now = state, reader, pod_claims, now
         if is_closed is None and state.plans.by_device:
@@ -58,11 +64,13 @@ class Attempt(NodeFit):
 
     def again(self, is_closed: IsClosed | None = None, population: Population | None = None) -> Attempt:
         """A new attempt for the pod, in the state as it is now."""
-        return Attempt(self.state, self.reader, self.pod_claims, self.now, is_closed, population)
+        kept = self._kept_from
+        return Attempt(self.state, self.reader, self.pod_claims, self.now, is_closed, population, kept)
 
     def retry_at(self) -> float | None:
         """When time alone may change the verdict on a node that was tried."""
-        return min((time for time in self.retry if time > self.now), default=None)
+        kept = self._kept_from.retry_at if self._kept_from is not None else None
+        return min((time for time in (*self.retry, kept or 0.0) if time > self.now), default=None)
 
     def fits(self, node: Node) -> bool:
         """Whether the pod can run on a node now, devices aside."""
@@ -111,10 +119,15 @@ class Attempt(NodeFit):
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
             problem = affinity_problem(state, self.reader, self.pod_claims, node, self.now, self.is_closed)
-            if not state.plans.moves.active:
+            shares: list[tuple[DeviceId, Hold]] = []
+            if (kept := self._kept_from) is not None:
+                devices = problem.devices()
+                shares += kept.holds(devices)
+                problem = replace(problem, closed={*problem.closed, *filter(kept.is_closed, devices)})
+            if not (shares or state.plans.moves.active):
                 return self._solve(node, problem)
             with WhatIf(state) as world:
-                world.keep_shares(self._kept)
+                world.keep_shares(self._kept, shares)
                 return self._solve(node, problem)
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)

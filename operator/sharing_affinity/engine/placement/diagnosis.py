@@ -158,6 +158,8 @@ def _affinity_reason(
         return Cause.TAINTED_LATELY()
     if candidate.id in problem.closed:
         plan = state.plans.by_device.get(candidate.id)
+        if plan is None and candidate.id in state.kept.by_device:
+            return Cause.KEPT_FOR_SUCCESSORS()
         waits = f"pod {'/'.join(plan.waiter.key)} waits for it" if plan else "a pod waits for its counters"
         if plan is not None and plan.content.has_failed:
             waits = "the replacement of a moved pod may return to it"

@@ -36,6 +36,7 @@ from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReade
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.kept import KeptFrom
 from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import (
@@ -224,8 +225,11 @@ class Placer:
     # --- placing --------------------------------------------------------------------------------------------
 
     def _place(self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int) -> Decision:
-        state, attempt = self._state, Attempt(self._state, self.reader, pod_claims, now)
-        if pod_claims.pod.node_name:
+        state, pod = self._state, pod_claims.pod
+        heeds = state.kept.by_device and not pod.node_name and state.plans.moves.place_of(pod) is None
+        kept = KeptFrom(state.kept, pod, now) if heeds else None
+        attempt = Attempt(state, self.reader, pod_claims, now, kept=kept)
+        if pod.node_name:
             return self._repair(attempt, new_uuid)
         if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
             return Unplaced(Reason.NO_NODE, problem, hints=state.storage.awaited(attempt.pod, problem))

@@ -56,7 +56,8 @@ _NO_ROOM: Final = (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS)
 _CROWDED: Final = (*_NO_ROOM, Cause.HOST_PORTS, Cause.VOLUME_LIMIT, *_REPELLED)
 _CLOSEST_FIRST: Final = (
     # The pod passed the checks of the node, and its claim suits a device.
-    Cause.TAINTED_LATELY, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT, Cause.TOGETHER,
+    Cause.TAINTED_LATELY, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT,
+    Cause.KEPT_FOR_SUCCESSORS, Cause.TOGETHER,
     # It passed the checks of the node.
     Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_LOCK, Cause.UNKNOWN_LOCK, Cause.DEVICE_TAINT, Cause.NO_POOL,
     Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.WITHDRAWN_DEVICE, Cause.TOO_FEW,

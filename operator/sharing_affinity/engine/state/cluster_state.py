@@ -44,6 +44,7 @@ from sharing_affinity.engine.state.claims import ClaimTracker
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.holders import Holders
+from sharing_affinity.engine.state.kept import KeptDevices
 from sharing_affinity.engine.state.node_groups import NodeGroupTracker
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.plans import Plans
@@ -143,6 +144,9 @@ class ClusterState:
         self.plans = Plans(
             options, self.pools, self.ledger, self._pods, self.freed, self.notices, self.workloads
         )
+        self.kept = KeptDevices(
+            options, self.ledger, self.claims, self._pods, self.workload_objects, self.plans.by_device
+        )
         self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
         """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
@@ -162,7 +166,7 @@ class ClusterState:
             names.DRIVER_KIND: Route(
                 parse_affinity_driver, pools.apply_driver, _by_name(pools.remove_driver)
             ),
-            "ResourceClaim": Route(parse_claim, self._claims.apply, self._claims.remove),
+            "ResourceClaim": Route(parse_claim, self._apply_claim, self._remove_claim),
             "Pod": Route(parse_pod, self._apply_pod, self._remove_pod),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
             names.NODE_GROUP_KIND: self._node_groups.route,
@@ -227,17 +231,28 @@ class ClusterState:
             changes |= self._apply_pod(pod, now)
         return changes
 
+    def _apply_claim(self, claim: Claim, now: float) -> Changes:
+        if claim.allocation is None:
+            self.kept.releasing(claim.key, now)
+        return self._claims.apply(claim, now)
+
+    def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
+        self.kept.releasing(key, now)
+        return self._claims.remove(key, now)
+
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
         changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
         self._node_groups.follow(pod.key, pod)
         self.workload_objects.follow(before, self.pods[pod.key])
+        self.kept.follow(before, self.pods[pod.key], now)
         return changes | self.plans.follow(before, self.pods[pod.key], now)
 
     def _remove_pod(self, key: PodKey, now: float) -> Changes:
         before = self.pods.get(key)
         self._node_groups.follow(key, None)
         self.workload_objects.follow(before, None)
+        self.kept.follow(before, None, now)
         return self._pods.remove(key, now) | self.plans.follow(before, None, now)
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:

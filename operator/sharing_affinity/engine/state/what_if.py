@@ -63,12 +63,12 @@ class WhatIf:
             meta = ObjectMeta(pod.meta.namespace, f"{pod.meta.name}/kept/{node}", "", "")
             self.count(replace(pod, meta=meta, node_name=node, priority=1 << 31, claims=()), node)
 
-    def keep_shares(self, moves: Iterable[Move]) -> None:
+    def keep_shares(self, moves: Iterable[Move], more: Iterable[tuple[DeviceId, Hold]] = ()) -> None:
         """Let replacements hold their devices, for a search. The index does not learn of it."""
         ledger = self._state.ledger
-        for number, move in enumerate(moves):
+        for number, holds in enumerate([tuple(more), *(move.holds for move in moves)]):
             self._undo.append(partial(ledger.drop, f"kept/{number}"))
-            ledger.place(f"kept/{number}", move.holds)
+            ledger.place(f"kept/{number}", holds)
 
     def assume(self, placed: Placed) -> None:
         self._undo += (partial(self._state.release_assumption, write.uid) for write in placed.writes)

@@ -8,6 +8,7 @@ observed like all others.
 from __future__ import annotations
 
 import heapq
+from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from math import inf
@@ -15,7 +16,14 @@ from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import BadObject, Claim, Pod
 from sharing_affinity.api.claim_templates import TEMPLATE, parse_template
-from sharing_affinity.api.controllers import VERSIONS, Controller, Ref, parse_controller, workload_of
+from sharing_affinity.api.controllers import (
+    REVISION_HASH,
+    VERSIONS,
+    Controller,
+    Ref,
+    parse_controller,
+    workload_of,
+)
 from sharing_affinity.engine.types import PodKey
 
 KINDS: Final = (*VERSIONS, TEMPLATE)
@@ -25,6 +33,7 @@ KEPT: Final = 120.0
 """Seconds after which an object is forgotten, unless it was read again."""
 
 View = Controller | Claim
+Revision = tuple[str, str | None]
 
 
 class Answers(NamedTuple):
@@ -43,6 +52,7 @@ class WorkloadObjects:
         self._pods = pods
         self._members: dict[Ref, dict[PodKey, None]] = {}
         self._owned: dict[str, dict[PodKey, None]] = {}
+        self._revisions: dict[Ref, Counter[Revision]] = {}
         self.views: dict[Ref, View] = {}
         self.on_demand = False
         """Whether the caller reads what is wanted. Otherwise, what it has not shown does not exist."""
@@ -61,14 +71,29 @@ class WorkloadObjects:
             self.lacking_costs[pod.owner_uid] = None
         if before and pod and _ties(before) == _ties(pod):
             return
-        if before is not None and before.claims and before.owner_uid:
-            _discard(self._members, workload_of(before), before.key)
-            _discard(self._owned, before.owner_uid, before.key)
+        if before is not None and (workload := _member_of(before)):
+            _discard(self._members, workload, before.key)
+            self._revisions[workload] -= Counter([revision_of(before)])
+            if workload not in self._members:
+                del self._revisions[workload]
+            if before.owner_uid:
+                _discard(self._owned, before.owner_uid, before.key)
             if pod is None and before.owner_uid not in self._owned:
                 self.lacking_costs.pop(before.owner_uid, None)
-        if pod is not None and pod.claims and pod.owner_uid and (workload := workload_of(pod)):
+        if pod is not None and (workload := _member_of(pod)):
             self._members.setdefault(workload, {})[pod.key] = None
-            self._owned.setdefault(pod.owner_uid, {})[pod.key] = None
+            self._revisions.setdefault(workload, Counter())[revision_of(pod)] += 1
+            if pod.owner_uid:
+                self._owned.setdefault(pod.owner_uid, {})[pod.key] = None
+
+    def has_revisions(self, workload: Ref) -> bool:
+        """Whether its pods are of more than one revision."""
+        return len(self._revisions.get(workload, ())) > 1
+
+    def controller(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
+        """A controller as far as it is known, and whether a read ``since`` a time has to be awaited."""
+        view = self.views.get(ref)
+        return view if isinstance(view, Controller) else None, self.on_demand and self.ask(ref, since)
 
     def pods_of(self, workload: Ref) -> list[Pod]:
         """The pods of all revisions that have not finished."""
@@ -113,6 +138,15 @@ class WorkloadObjects:
                 view = parse(raw)
                 named = Ref(raw["kind"], *view.meta.key)
                 self.views[named], self._reads[named] = view, self._reads[ref]
+
+
+def revision_of(pod: Pod) -> Revision:
+    return pod.controller, pod.labels.get(REVISION_HASH)
+
+
+def _member_of(pod: Pod) -> Ref | None:
+    counts = pod.claims and (pod.owner_uid or pod.controller.startswith("DaemonSet/"))
+    return workload_of(pod) if counts else None
 
 
 def lacks_cost(pod: Pod) -> bool:

@@ -1,0 +1,86 @@
+"""Plays the rest of a rollout in a `WhatIf`: old pods leave, and copies of a waiting pod arrive."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.storage import NO_STORAGE
+from sharing_affinity.engine.placement import node_choice
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.candidates import affinity_problem
+from sharing_affinity.engine.placement.contest import Winner
+from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.relocation import Relocation
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.moves import Move, Mover
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
+
+
+class Rehearsal:
+    """All changes are made in ``world``. Methods raise `Abort`, `NodeError` and `NotReady`."""
+
+    def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, waiter: Pod, now: float) -> None:
+        self._state, self._placer, self._world, self._waiter = state, placer, world, waiter
+        self._relocation = Relocation(state, placer, world, state.soon(now))
+        self._claims = state.open_claims(waiter)
+        self._left: set[PodKey] = set()
+        self.arrived = 0
+        self.shares_claim = any(not claim.owner_pod for claim in self._claims)
+        """Whether all new pods use one claim. Then the first one settles it."""
+        world.count(waiter, "")
+
+    def leave(self, pods: Iterable[Pod]) -> None:
+        for pod in pods:
+            self._left.add(pod.key)
+            claims = self._state.claims_of(pod)
+            ending = (c for c in claims if all(one.key in self._left for one in self._state.live_pods(c)))
+            self._relocation.leave([Mover(pod, tuple(ending))])
+
+    def arrive(self, only: Node | None = None) -> Move | None:
+        """Place a further new pod, anywhere or on one node."""
+        mover = self._next(only)
+        if (attempt := self._attempt(mover)) is None:
+            return None
+        if only is not None:
+            solution = attempt.search(only) if attempt.fits(only) else None
+            winner = Winner(only, solution) if solution is not None else None
+        else:
+            choice = choose(self._state, self._placer.reader, attempt.pod_claims)
+            winner = node_choice.best_fitting(attempt, choice)
+        self.arrived += winner is not None
+        return self._relocation.arrive(mover, attempt, winner) if winner is not None else None
+
+    def may_use(self, nodes: Iterable[str]) -> list[Node]:
+        """The nodes that new pods could use if they were empty."""
+        attempt = self._attempt(self._next(None))
+        known = filter(None, map(self._state.nodes.get, dict.fromkeys(nodes)))
+        return [node for node in known if attempt is not None and attempt.fixed(node) is None]
+
+    def clean(self, node: Node, *, of_pods: bool) -> None:
+        """Free the devices of a node that new pods could use. ``of_pods``: let the node stand for a new one."""
+        state = self._state
+        if (attempt := self._attempt(self._next(node))) is None:
+            return
+        problem = affinity_problem(state, self._placer.reader, attempt.pod_claims, node, attempt.now)
+        for device in problem.devices():
+            for hold in state.ledger.occupancy(device).holds:
+                self._world.hold(hold.uid, ())
+        for pod in tuple(state.usage.load(node.name).pods.values()) if of_pods else ():
+            self._world.count(pod, "")
+
+    def _attempt(self, mover: Mover) -> Attempt | None:
+        return self._relocation.attempt(mover, lambda _: False)
+
+    def _next(self, node: Node | None) -> Mover:
+        pod, suffix = self._waiter, f"/{self.arrived}"
+        if self.arrived:  # each member of a StatefulSet has volumes of its own
+            pod = replace(pod, volumes=(), storage=NO_STORAGE)
+        if node is not None and pod.controller.startswith("DaemonSet/"):  # its affinity names one node
+            pod = replace(pod, node_affinity=None)
+        pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
+        claims = (replace(c, meta=replace(c.meta, uid=c.meta.uid + suffix)) for c in self._claims)
+        return Mover(pod, tuple(claims))

@@ -1,0 +1,161 @@
+"""Finds what would let a stopped rollout finish. A remedy is named only if a rehearsal with it finishes.
+
+Where chance decides which old pod leaves next, the worst one does. So a number is enough in every order.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.keys import some
+from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.locks import DeviceId
+
+
+class Standstill(NamedTuple):
+    """A rollout whose controller removes no further old pod until a new one runs."""
+
+    kind: str
+    waiters: Sequence[Pod]
+    old: Sequence[Pod]
+    ending: Sequence[Pod]
+    missing: int
+    """The new pods that still need devices, also those that do not exist yet."""
+    unavailable: int | None
+    """The pods that the strategy lets be missing, if that is known."""
+
+
+class Remedies:
+    """Methods raise what `Rehearsal` raises."""
+
+    def __init__(self, state: ClusterState, placer: Placer, rollout: Standstill, now: float) -> None:
+        self._state, self._placer, self._rollout, self._now = state, placer, rollout, now
+
+    def find(self) -> list[str]:
+        """Empty if a new pod fits once the ending pods are gone, or if nothing helps."""
+        return self._of_daemon_set() if self._rollout.kind == "DaemonSet" else self._of_replicas()
+
+    @contextmanager
+    def _rehearsal(self) -> Iterator[Rehearsal]:
+        with WhatIf(self._state) as world:
+            rehearsal = Rehearsal(self._state, self._placer, world, self._rollout.waiters[0], self._now)
+            rehearsal.leave(self._rollout.ending)
+            yield rehearsal
+
+    # --- Deployments and StatefulSets ---
+
+    def _of_replicas(self) -> list[str]:
+        rollout, needed = self._rollout, 0
+        with self._rehearsal() as rehearsal:
+            if rehearsal.arrive():
+                return []
+            unplaced, old = rollout.missing, self._in_order(rehearsal)
+            for gone, pod in enumerate(old, 1):
+                rehearsal.leave([pod])
+                needed = max(needed, unplaced - (len(old) - gone))
+                while unplaced and rehearsal.arrive():
+                    unplaced = 0 if rehearsal.shares_claim else unplaced - 1
+                if not unplaced:
+                    break
+            lacking = 1 if rehearsal.shares_claim else max(needed - (rollout.unavailable or 1), unplaced, 1)
+        found = []
+        if not unplaced and rollout.kind == "StatefulSet":
+            found.append(f"delete its {len(old)} old pod(s) at once")
+        elif not unplaced:
+            if rollout.unavailable is not None:
+                found.append(f"set maxUnavailable to {max(needed, rollout.unavailable + 1)}")
+            found.append("use the strategy Recreate")
+        if (rollout.unavailable is not None or unplaced) and (devices := self._devices_for(lacking)):
+            found.append(f"add {devices} clean device(s)")
+        return found
+
+    def _in_order(self, rehearsal: Rehearsal) -> list[Pod]:
+        old, state = self._rollout.old, self._state
+        if self._rollout.kind == "StatefulSet":
+            return sorted(old, key=ordinal, reverse=True)
+        usable = {node.name for node in rehearsal.may_use(pod.node_name for pod in old)}
+        claims = {pod.key: [claim.meta.uid for claim in state.claims_of(pod)] for pod in old}
+        own = {uid for uids in claims.values() for uid in uids}
+        seen: Counter[tuple[DeviceId, ...]] = Counter()
+
+        def turn(pod: Pod) -> tuple[bool, int, bool, int]:
+            devices = tuple(device for uid in claims[pod.key] for device in state.ledger.devices_of(uid))
+            holders = {hold.uid for device in devices for hold in state.ledger.occupancy(device).holds}
+            seen[devices] += 1
+            return pod.ready, pod.replica.cost or 0, pod.node_name in usable and holders <= own, -seen[devices]
+
+        return sorted(old, key=turn)
+
+    def _devices_for(self, pods: int) -> int:
+        """The clean devices that so many new pods need, on nodes like one that they can use. 0: none helps."""
+        for node in self._models():
+            used: set[DeviceId] = set()
+            counts = [0]
+            with self._rehearsal() as rehearsal:
+                rehearsal.clean(node, of_pods=True)
+                while len(counts) <= pods and (move := rehearsal.arrive(node)) is not None:
+                    used |= {device for device, _ in move.holds}
+                    counts.append(len(used))
+            if used:
+                nodes, rest = divmod(pods, len(counts) - 1)
+                return nodes * counts[-1] + counts[rest]
+        return 0
+
+    def _models(self) -> list[Node]:
+        waiter = self._rollout.waiters[0]
+        names = [pod.node_name for pod in self._rollout.old]
+        if (pod_claims := self._placer.supposed(waiter, self._state.open_claims(waiter))) is not None:
+            matching = set[str]().union(*choose(self._state, self._placer.reader, pod_claims).matching)
+            names = [*filter(matching.__contains__, names), *sorted(matching)]
+        with self._rehearsal() as rehearsal:
+            return rehearsal.may_use(names)[:3]
+
+    # --- DaemonSets ---
+
+    def _of_daemon_set(self) -> list[str]:
+        """Each node is a rollout of its own. With a surge, the old pod stays until the new one runs."""
+        rollout, nodes = self._rollout, self._state.nodes
+        old = {pod.node_name: pod for pod in rollout.old}
+        waiting = {name for pod in rollout.waiters for name in self._target_of(pod)}
+        surges = not waiting.isdisjoint(old)
+        stopped: dict[str, int] = {}
+        fit_alone = True
+        for name in sorted((waiting | old.keys()) & nodes.keys()):
+            with self._rehearsal() as rehearsal:
+                if surges and rehearsal.arrive(nodes[name]):
+                    continue
+                rehearsal.leave(filter(None, [old.get(name)]))
+                fits = rehearsal.arrive(nodes[name]) is not None
+            fit_alone &= fits
+            if surges or not fits:
+                stopped[name] = self._devices_on(nodes[name], None if surges else old.get(name))
+        if waiting.isdisjoint(stopped):
+            return []
+        found = ["set maxSurge to 0 and maxUnavailable to 1"] if surges and fit_alone else []
+        if all(stopped.values()):
+            found.append(f"add {sum(stopped.values())} clean device(s) on node(s) {some([*stopped], 8)}")
+        return found
+
+    def _target_of(self, pod: Pod) -> list[str]:
+        pod_claims = self._placer.supposed(pod, self._state.open_claims(pod))
+        return list(choose(self._state, self._placer.reader, pod_claims).only or ()) if pod_claims else []
+
+    def _devices_on(self, node: Node, leaving: Pod | None) -> int:
+        with self._rehearsal() as rehearsal:
+            rehearsal.leave(filter(None, [leaving]))
+            rehearsal.clean(node, of_pods=False)
+            move = rehearsal.arrive(node)
+        return len({device for device, _ in move.holds}) if move is not None else 0
+
+
+def ordinal(pod: Pod) -> int:
+    number = pod.meta.name.rpartition("-")[2]
+    return int(number) if number.isdecimal() else 0
