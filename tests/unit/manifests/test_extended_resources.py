@@ -115,3 +115,14 @@ def test_only_a_template_of_the_operator_follows_its_class(cli):
     for stored, slots in ((own, "4"), (foreign, "1")):
         (claim,) = in_cluster(cli, [BINDING, stored], changed, pod("p", "a")).as_json()["claims"]
         assert claim["allocation"]["devices"]["results"][0]["consumedCapacity"] == {o.SLOTS: slots}
+
+
+@pytest.mark.parametrize("converted", [True, False])
+@pytest.mark.parametrize(("subnet", "new_pods"), [("a", 0), ("b", 1)])
+def test_another_resource_starts_a_rollout_in_a_dump_of_pods(cli, converted, subnet, new_pods):
+    entries = [{"name": "extended-0", "resourceClaimTemplateName": "extended-1.net-a"}] if converted else []
+    containers = [{"name": "main"}] if converted else pod("w-0", "a")["spec"]["containers"]
+    old = o.pod("w-0", containers=containers, resourceClaims=entries, nodeName="node-a", priority=0)
+    old["metadata"]["ownerReferences"] = [{"kind": "StatefulSet", "name": "w", "controller": True}]
+    found = cli.answer("simulate", "-f", cli.file(*SETTING, old, user("StatefulSet", "w", subnet)))
+    assert len(found["pods"]) == new_pods

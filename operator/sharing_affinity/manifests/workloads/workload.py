@@ -146,6 +146,12 @@ class Workload:
         except BadObject as error:
             raise self.template.fail(error.path, error.problem) from None
 
+    @cached_property
+    def admitted(self) -> Pod:
+        """The template with its RuntimeClass, and with claims for its extended resources."""
+        metadata = {"name": self.name, "namespace": self.namespace, "labels": self.labels}
+        return self.view(self.surroundings.defaults.admitted(metadata, self.pod_spec))
+
     def _selects(self, labels: Any) -> bool:
         return (
             bool(self._selector.requirements) and isinstance(labels, dict) and self._selector.matches(labels)
@@ -188,7 +194,13 @@ class Workload:
         """Whether a pod is of an earlier template. Without the stored workload, only its claims show this."""
         if self.stored is not None:
             return self.is_revised
-        return self.is_applied and not _claims(self.sample) <= _claims(pod)
+        if not self.is_applied:
+            return False
+        asked = self.sample.requests
+        converted = asked.keys() - self.admitted.requests.keys()
+        # A pod from before the conversion has the resources themselves.
+        is_earlier = converted and all(pod.requests.get(name) == asked[name] for name in converted)
+        return not _claims(self.sample if is_earlier else self.admitted) <= _claims(pod)
 
     def count(self, key: str, part: Reader | None = None, default: int = 1) -> int:
         part = part or self.spec
