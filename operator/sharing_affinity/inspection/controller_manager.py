@@ -1,6 +1,6 @@
 """Plays kube-controller-manager in a simulation: creates and deletes pods, and the claims of their templates.
 
-A new pod counts as available when it has its devices, or when it needs none of the operator.
+:mod:`rollout_steps` says when.
 """
 
 from __future__ import annotations
@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from sharing_affinity.api import Pod, extended_resources, parse_pod
+from sharing_affinity.api import Pod, extended_resources
 from sharing_affinity.api.pods import PodClaim
-from sharing_affinity.engine import Applied, Gone, Placed, PodKey, Reason
+from sharing_affinity.engine import Applied, Gone, Placed, PodKey
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import claim_templates
 from sharing_affinity.manifests.inventory import EPOCH
@@ -94,39 +94,15 @@ def _joined(simulation: Simulation, claim: PodKey) -> list[JSON]:
     ]
 
 
-def roll(simulation: Simulation) -> bool:
-    """Take the steps of all workloads that are possible now. Returns whether there were any."""
-    stepped = [_step(simulation, rollout) for rollout in simulation.rollouts]
-    simulation.rollouts[:] = [rollout for rollout in simulation.rollouts if rollout.new or rollout.old]
-    return any(stepped)
-
-
-def _step(simulation: Simulation, rollout: Rollout) -> bool:
-    plan, new, old = rollout.plan, rollout.new, rollout.old
-    before = len(new), len(old)
-    rollout.starting = [key for key in rollout.starting if not _is_available(simulation, key)]
-    lacking = len(new) + len(rollout.starting) - sum(bool(pod.node_name) for pod in old)
-    while old and (not old[0].node_name or lacking < plan.unavailable):
-        lacking += bool(old[0].node_name)
-        delete(simulation, old.popleft())
-    while new and len(old) - len(new) < plan.surge:
-        pod = parse_pod(new.popleft())
-        if (finished := simulation.every_pod.get(pod.key)) is not None:
-            delete(simulation, finished)
-        simulation.engine.take("Pod", admit(simulation, pod, {}), EPOCH)
-        rollout.starting.append(pod.key)
-    return before != (len(new), len(old))
-
-
-def _is_available(simulation: Simulation, key: PodKey) -> bool:
-    pod, decision = simulation.every_pod[key], simulation.decisions.get(key)
-    if not pod.claims or isinstance(decision, Placed) or simulation.settled_on(pod):
-        return key not in simulation.misfits
-    return decision is not None and decision.reason is Reason.NOT_OURS
-
-
 def stalled(simulation: Simulation) -> Iterator[str]:
     """Warn of the rollouts that could not end."""
     for rollout in simulation.rollouts:
-        left = f"{len(rollout.old)} old pod(s) keep their devices"
-        yield rollout.plan.workload.describe("", f"the rollout stops because new pods stay pending; {left}")
+        yield rollout.plan.workload.describe("", _why_stalled(rollout))
+
+
+def _why_stalled(rollout: Rollout) -> str:
+    if rollout.ends_with_luck:
+        return "the rollout can stop, depending on which old pods Kubernetes removes first"
+    if not rollout.left:
+        return f"the rollout stops because {len(rollout.starting)} new pod(s) stay pending"
+    return f"the rollout stops because new pods stay pending; {rollout.left} old pod(s) keep their devices"

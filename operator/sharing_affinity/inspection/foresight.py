@@ -5,16 +5,8 @@ from __future__ import annotations
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.types import makes_plans
 from sharing_affinity.inspection import offline
+from sharing_affinity.inspection.offline import check_stored as check_stored
 from sharing_affinity.inspection.simulation import Simulation
-
-
-def check_stored(simulation: Simulation) -> None:
-    """Check the stored plans as the leader has. Otherwise equal pods would get a second one."""
-    engine, plans = simulation.engine, simulation.engine.plans()
-    for plan in plans:
-        offline.decide(engine, plan.pod, simulation.now - offline.EPOCH)  # evaluates what the check needs
-    for _ in plans:  # a review checks only some of them
-        engine.review_plans(simulation.now)
 
 
 def plan_all(simulation: Simulation) -> None:

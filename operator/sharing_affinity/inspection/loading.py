@@ -5,7 +5,6 @@ A mistake in a file is an error. An invalid object of a cluster is left out, as 
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Final
@@ -27,8 +26,8 @@ from sharing_affinity.api.reader import Reader
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.state.never_started import is_overdue
 from sharing_affinity.engine.types import makes_plans, uses_evictions
-from sharing_affinity.inspection import controller_manager, kueue, preemption
-from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
+from sharing_affinity.inspection import controller_manager, kueue, preemption, rollout_steps
+from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kinds, volumes, workloads
 from sharing_affinity.manifests.claim_templates import TEMPLATE
 from sharing_affinity.manifests.documents import Document, InputError, read, warn
@@ -72,8 +71,11 @@ def build(
     ``now`` is the time in the cluster of ``stored``. By default, its youngest pod was just created.
     ``unlisted`` are the kinds that the caller may not list there.
     """
-    loader = _Loader(Inventory(documents, namespace or "default", stored, unlisted), options)
-    return loader.load(now)
+    inventory = Inventory(documents, namespace or "default", stored, unlisted)
+    simulation = _Loader(inventory, options).load(now, apply=True)
+    if simulation.rollouts:  # otherwise the input need not stay in memory
+        simulation.reload = lambda: _Loader(inventory, options).load(now, apply=False)
+    return simulation
 
 
 def extract_all(engine: Engine) -> None:
@@ -89,7 +91,7 @@ class _Loader:
         self._claims: list[Claim] = []
         self._pods: list[Pod] = []
 
-    def load(self, now: float) -> Simulation:
+    def load(self, now: float, *, apply: bool) -> Simulation:
         inventory, simulation = self._inventory, self._simulation
         for document in list(inventory.objects.values()):
             try:
@@ -116,9 +118,8 @@ class _Loader:
         for pod in [controller_manager.admit(simulation, pod, owned) for pod in self._pods]:
             self._engine.take("Pod", pod, EPOCH)
         self._engine.resume_plans(EPOCH)
-        for pod in (pod for plan in plans for pod in plan.surplus):
-            controller_manager.delete(simulation, pod)
-        controller_manager.roll(simulation)
+        if apply:
+            rollout_steps.begin(simulation, len(plans))
         self._fence()
         extract_all(self._engine)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
@@ -228,8 +229,8 @@ class _Loader:
     def _start(self, plan: workloads.Plan) -> list[Document]:
         """Make the objects of a plan. Its pods wait for their turn."""
         made = list(plan.new)
-        pods = deque(document.raw for document in made if document.raw["kind"] == "Pod")
-        self._simulation.rollouts.append(Rollout(plan, pods, deque(plan.old)))
+        pods = [document.raw for document in made if document.raw["kind"] == "Pod"]
+        self._simulation.unapplied.append(rollout_steps.prepare(plan, pods))
         return made
 
     def _fence(self) -> None:

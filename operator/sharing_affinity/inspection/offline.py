@@ -26,7 +26,7 @@ from sharing_affinity.engine import (
 )
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
-from sharing_affinity.inspection import controller_manager, kube_scheduler, repacking
+from sharing_affinity.inspection import kube_scheduler, repacking, rollout_steps
 from sharing_affinity.inspection.loading import build as build
 from sharing_affinity.inspection.loading import load as load
 from sharing_affinity.inspection.simulation import JSON
@@ -34,6 +34,7 @@ from sharing_affinity.inspection.simulation import Simulation as Simulation
 from sharing_affinity.inspection.simulation import device_rows as device_rows
 from sharing_affinity.manifests import naming
 from sharing_affinity.manifests.inventory import EPOCH as EPOCH
+from sharing_affinity.manifests.inventory import identity_of
 
 
 def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
@@ -52,14 +53,40 @@ def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
 def run(simulation: Simulation) -> Simulation:
     """Decide on all pending pods, in the operator's order, until nothing changes."""
     engine, decisions = simulation.engine, simulation.decisions
-    settle(simulation)
-    while controller_manager.roll(simulation) or repacking.play(simulation, settle):
-        settle(simulation)
+    _play(simulation)
     for key in simulation.pods:
         # Equal pods share an answer, which may name a claim of another pod.
         if isinstance(decisions.get(key), NotServed | None):
             decisions[key] = engine.decide(key, EPOCH, _no_uuid)
+    if simulation.reload and any(rollout.has_chance for rollout in simulation.rollouts):
+        _try_luck(simulation, simulation.reload())
     return simulation
+
+
+def _play(simulation: Simulation) -> None:
+    settle(simulation)
+    while rollout_steps.roll(simulation) or repacking.play(simulation, settle):
+        settle(simulation)
+
+
+def _try_luck(simulation: Simulation, again: Simulation) -> None:
+    """Note which of the stopped rollouts end if their old pods go in the best order."""
+    again.lucky = True
+    rollout_steps.begin(again, len(again.unapplied))
+    check_stored(again)
+    _play(again)
+    stopped = {identity_of(rollout.plan.workload.raw) for rollout in again.rollouts}
+    for rollout in simulation.rollouts:
+        rollout.ends_with_luck = identity_of(rollout.plan.workload.raw) not in stopped
+
+
+def check_stored(simulation: Simulation) -> None:
+    """Check the stored plans as the leader has. Otherwise equal pods would get a second one."""
+    engine, plans = simulation.engine, simulation.engine.plans()
+    for plan in plans:
+        decide(engine, plan.pod, simulation.now - EPOCH)  # evaluates what the check needs
+    for _ in plans:  # a review checks only some of them
+        engine.review_plans(simulation.now)
 
 
 def settle(simulation: Simulation) -> None:

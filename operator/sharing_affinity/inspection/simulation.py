@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -27,6 +27,24 @@ class Rollout:
     new: deque[JSON]
     old: deque[Pod]
     starting: list[PodKey] = field(default_factory=list)
+    made: list[PodKey] = field(default_factory=list)
+    successors: dict[PodKey, JSON] = field(default_factory=dict)
+    """The pod that replaces each old one, in a StatefulSet or DaemonSet."""
+    surging: dict[PodKey, Pod] = field(default_factory=dict)
+    """The old pods that wait for their successors, by the successor."""
+    is_sorted: bool = False
+    has_chance: bool = False
+    """Whether the controller may also remove the old pods in a better order."""
+    ends_with_luck: bool = False
+
+    @property
+    def left(self) -> int:
+        """How many old pods exist."""
+        return len(self.old) + len(self.surging)
+
+    @property
+    def is_over(self) -> bool:
+        return not (self.new or self.left or (self.plan.replaces and self.starting))
 
 
 @dataclass(slots=True)
@@ -47,6 +65,12 @@ class Simulation:
     users: dict[PodKey, list[PodKey]] = field(default_factory=dict)
     """The pods that have named each claim."""
     rollouts: list[Rollout] = field(default_factory=list)
+    unapplied: deque[Rollout] = field(default_factory=deque)
+    """The workloads that wait for their turn, in the order of the files."""
+    lucky: bool = False
+    """Whether chance removes old pods in the best order, instead of the worst."""
+    reload: Callable[[], Simulation] | None = None
+    """Loads the input again, with all workloads unapplied. None if there is only one way to play them."""
     arrived: list[PodKey] = field(default_factory=list)
     """The pending pods that kube-scheduler has not tried yet."""
     joined: set[PodKey] = field(default_factory=set)
@@ -114,6 +138,12 @@ class Simulation:
             if not message and decision.finding is not None:
                 message = decision.finding.sentence
         return {"namespace": key[0], "name": key[1], "node": node, "reason": reason, "message": message}
+
+    def node_of(self, key: PodKey) -> str | None:
+        """The node that a pending pod has got."""
+        if isinstance(decision := self.decisions.get(key), Placed):
+            return decision.node
+        return None if key in self.misfits else self.settled_on(self.every_pod[key])
 
     def settled_on(self, pod: Pod) -> str | None:
         """The node of a pod that needs no decision, because all its claims are allocated."""

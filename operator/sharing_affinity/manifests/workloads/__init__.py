@@ -67,4 +67,4 @@ def _admitted(workload: Workload, plan: Plan) -> Plan:
     running = [pod for pod in plan.old if pod.node_name]
     spared = running[: max(plan.unavailable - (plan.count - len(running)), 0)]
     surplus = [*plan.surplus, *(pod for pod in plan.old if not pod.node_name), *spared]
-    return replace(plan, count=0, new=(), old=[], surplus=surplus)
+    return replace(plan, count=0, new=(), old=[], surplus=surplus, replaces=False)

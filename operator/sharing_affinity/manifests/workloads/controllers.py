@@ -44,7 +44,7 @@ _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 def _active(objects: Iterable[JSON]) -> list[Pod]:
-    """The pods that count as replicas, in the order of deletion: those without a node, then the newest."""
+    """The pods that count as replicas, those without a node, then the newest."""
     pods = [pod for pod in valid(parse_pod, objects) if not pod.finished and not pod.meta.deleting]
     return sorted(pods, key=lambda pod: (not pod.node_name, pod.meta.created, pod.meta.name), reverse=True)
 
@@ -56,10 +56,9 @@ def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: li
     names = (workload.generated_name(f"{owner.name}-", index) for index in range(count))
     # During a rollout, a dump has more pods than replicas.
     scaled = (stored.get("spec") or {}).get("replicas") != wanted if stored else workload.is_applied
-    surplus = pods[: max(len(pods) - wanted, 0)] if scaled or workload.is_rescaled else []
-    return Plan(
-        workload.document, wanted, count, (workload.pod(n, labels, owner=owner) for n in names), surplus
-    )
+    excess = max(len(pods) - wanted, 0) if scaled or workload.is_rescaled else 0
+    made = (workload.pod(name, labels, owner=owner) for name in names)
+    return Plan(workload.document, wanted, count, made, current=pods, excess=excess)
 
 
 def _replica_set(workload: Workload) -> Plan:
@@ -97,9 +96,27 @@ def _deployment(workload: Workload) -> Plan:
         return replace(plan, count=0, new=())
     strategy = workload.spec.obj("strategy")
     if strategy.text("type") == "Recreate":
-        return replace(plan, surplus=plan.surplus + old)
-    surge, unavailable = rolling_bounds(strategy, plan.wanted)
-    return replace(plan, old=old, surge=surge, unavailable=unavailable)
+        return replace(plan, surplus=old, replaces=bool(old))
+    plan.surge, plan.unavailable = rolling_bounds(strategy, plan.wanted)
+    if old:
+        plan.old, plan.replaces = old, True
+        plan.revisions, plan.barred_nodes = _revisions(sets, old), _barred_nodes(workload, old)
+    return plan
+
+
+def _revisions(sets: dict[Owner, JSON], pods: list[Pod]) -> dict[str, str]:
+    """A ReplicaSet that the input lacks is as old as its oldest pod."""
+    newest_first = sorted(pods, key=lambda pod: pod.meta.created, reverse=True)
+    created = {pod.controller: pod.meta.created for pod in newest_first}
+    for owner, raw in sets.items():
+        created[f"ReplicaSet/{owner.name}"] = str(raw["metadata"].get("creationTimestamp") or "")
+    return created
+
+
+def _barred_nodes(workload: Workload, pods: list[Pod]) -> frozenset[str]:
+    names = {pod.node_name for pod in pods}
+    nodes = (node for node in workload.surroundings.nodes if node.name in names)
+    return frozenset(node.name for node in nodes if fit.static_reason(workload.admitted, node))
 
 
 def _current_set(workload: Workload, owner: Owner, labels: dict[str, str]) -> JSON:
@@ -143,8 +160,8 @@ def _stateful_set(workload: Workload) -> Plan:
         for turn, n in enumerate(missing + replaced)
         for one in _member(workload, revision, claims, n, turn)
     )
-    scaled = workload.is_applied or workload.is_rescaled
-    return Plan(
+    scaled, outdated = workload.is_applied or workload.is_rescaled, set(replaced)
+    plan = Plan(
         workload.document,
         wanted,
         len(missing) + len(replaced),
@@ -153,7 +170,14 @@ def _stateful_set(workload: Workload) -> Plan:
         old=[pods[ordinal] for ordinal in replaced],
         unavailable=max(read_share(update, "maxUnavailable", 1, wanted, round_up=False), 1),
         controllers=[{**workload.document.raw, "status": {"updateRevision": revision}}] if is_new else (),
+        current=[pod for ordinal, pod in pods.items() if ordinal in ordinals and ordinal not in outdated],
+        replaces=bool(replaced),
+        in_place=True,
+        ordered=workload.spec.text("podManagementPolicy") != "Parallel",
     )
+    if strategy.text("type") == "Recreate":
+        return replace(plan, surplus=plan.surplus + plan.old, old=[])
+    return plan
 
 
 def _volume_claim(template: Reader) -> JSON:
@@ -235,6 +259,9 @@ def _daemon_set(workload: Workload) -> Plan:
         unavailable=0
         if surge
         else max(read_share(update, "maxUnavailable", 1, len(wanted), round_up=True), 1),
+        current=[pods[node] for node in sorted(set(wanted).difference(replaced)) if node in pods],
+        replaces=bool(replaced),
+        in_place=True,
     )
 
 

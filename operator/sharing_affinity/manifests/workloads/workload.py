@@ -28,8 +28,8 @@ _FIELDS = (
 class Plan:
     """The steps of a controller. ``new`` yields ``count`` pods, each after its volume claims.
 
-    The ``surplus`` goes at once. The ``old`` pods go one by one: there are at most ``surge`` pods more than
-    ``wanted``, and at most ``unavailable`` fewer have a node.
+    The ``surplus`` goes at once, and so do ``excess`` of the ``current`` pods. The ``old`` pods go one by
+    one: there are at most ``surge`` pods more than ``wanted``, and at most ``unavailable`` fewer have a node.
     """
 
     workload: Document
@@ -42,6 +42,19 @@ class Plan:
     unavailable: int = 0
     controllers: Sequence[JSON] = ()
     """The controllers that these steps create, or whose status they change."""
+    current: Sequence[Pod] = ()
+    """The existing pods that are not replaced."""
+    excess: int = 0
+    replaces: bool = False
+    """Whether this is a rollout, with any strategy."""
+    in_place: bool = False
+    """Whether the last of the new pods are the successors of the ``old`` ones, in the same order."""
+    ordered: bool = False
+    """Whether old pods go only while all pods are available."""
+    revisions: Mapping[str, str] = field(default_factory=dict)
+    """When each owner of old pods was created."""
+    barred_nodes: frozenset[str] = frozenset()
+    """The nodes of old pods that new pods cannot use."""
 
 
 class Owner(NamedTuple):

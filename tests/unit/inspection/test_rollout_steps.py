@@ -1,0 +1,77 @@
+"""When the controllers replace old pods, and what `simulate` says if they cannot."""
+
+import pytest
+from harness import objects as o
+from harness.apps import template, workload
+from harness.rollout_dumps import Dump, rolling
+
+
+@pytest.mark.parametrize("strategy", [{"type": "Recreate"}, rolling(0, "100%")])
+def test_a_rollout_stops_also_after_its_last_old_pod(cli, strategy):
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 4).run("n2/a", 2).hold("n2/a")
+    assert dump.apply(strategy=strategy) == "stops"
+    assert "because 2 new pod(s) stay pending" in dump.errors
+
+
+def test_more_replicas_than_slots_are_no_rollout(cli):
+    assert Dump(cli, "Deployment", "n1/a").run("n1/a", 4).apply("a", replicas=6) == ""
+
+
+def test_a_rollout_to_ordinary_devices_ends(cli):
+    dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
+    ordinary = o.device_class("ordinary")
+    ordinary["spec"]["selectors"] = [{"cel": {"expression": 'device.driver == "other.example.com"'}}]
+    requests = [{"name": "nic", "exactly": {"deviceClassName": "ordinary"}}]
+    dump.objects += [ordinary, template("c", {"devices": {"requests": requests}})]
+    assert (dump.apply("c"), dump.left) == ("", [])
+
+
+def test_an_old_pod_that_is_not_ready_goes_only_within_the_strategy(cli):
+    dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2, ready=False).run("n1/a", 2)
+    assert (dump.apply(), dump.left[1:]) == ("stops", [2, 3])
+
+
+def test_a_surging_daemon_waits_for_the_successor_on_its_own_node(cli):
+    dump = Dump(cli, "DaemonSet", "n1/a", "n2/a", "n2/b").run("n1/a").run("n2/a")
+    assert (dump.apply(updateStrategy=rolling(2, 0)), dump.left) == ("stops", [0])
+    assert "1 old pod(s)" in dump.errors
+    assert dump.apply(updateStrategy=rolling(0, 1)) == ""
+
+
+def test_a_daemon_that_is_not_ready_is_replaced_without_a_surge(cli):
+    dump = Dump(cli, "DaemonSet", "n1/a").run("n1/a", ready=False)
+    assert dump.apply(updateStrategy=rolling(1, 0)) == ""
+
+
+@pytest.mark.parametrize(("policy", "warning"), [("OrderedReady", "stops"), ("Parallel", "")])
+def test_ordered_members_go_in_whole_batches(cli, policy, warning):
+    """The first two members free one slot. Only the third frees another."""
+    dump = Dump(cli, "StatefulSet", "n1/a", "n2/a", slots=2).run("n1/a", 2).run("n2/a")
+    dump.resize("n2/a", 1)
+    update = {"rollingUpdate": {"maxUnavailable": 2}}
+    assert dump.apply(podManagementPolicy=policy, updateStrategy=update) == warning
+
+
+def test_members_go_from_the_highest_ordinal_down_to_the_partition(cli):
+    dump = Dump(cli, "StatefulSet", "n1/a", "n2/a").run("n1/a", 2).run("n2/a")
+    assert (dump.apply(updateStrategy={"rollingUpdate": {"partition": 1}}), dump.left) == ("", [0])
+    assert Dump(cli, "StatefulSet", "n1/a", "n2/a").run("n2/a").run("n1/a", 2).apply() == "stops"
+
+
+@pytest.mark.parametrize(("policy", "warning"), [("OrderedReady", "stops"), ("Parallel", "")])
+def test_a_pending_member_blocks_an_ordered_rollout(cli, policy, warning):
+    dump = Dump(cli, "StatefulSet", "n1/a", "n2/a").run("n1/a").run("")
+    dump.objects[-2]["spec"]["nodeSelector"] = {"no": "where"}
+    assert dump.apply(podManagementPolicy=policy) == warning
+
+
+def test_a_stateful_set_can_be_recreated(cli):
+    dump = Dump(cli, "StatefulSet", "n1/a").run("n1/a", 3)
+    assert (dump.apply(updateStrategy={"type": "Recreate"}), dump.left) == ("", [])
+
+
+@pytest.mark.parametrize("command", [("capacity",), ("explain", "pods")])
+def test_other_commands_give_the_warning_of_simulate(cli, command):
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 4).run("n2/a", 4)
+    file = dump.file(workload("Deployment", "w", "b", replicas=8, strategy=rolling(0, 4)))
+    assert "the rollout can stop" in cli.run(*command, "-f", file)[2]
