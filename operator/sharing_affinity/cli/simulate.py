@@ -99,7 +99,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _arguments
     from sharing_affinity.cli._printing import formats, plans, rankings
     from sharing_affinity.engine import Placed
-    from sharing_affinity.inspection import controller_manager, foresight, offline, workloads
+    from sharing_affinity.inspection import controller_manager, foresight, in_turn, offline, workloads
     from sharing_affinity.manifests.documents import warn
 
     _arguments.require_files(args)
@@ -114,6 +114,7 @@ def run(args: argparse.Namespace) -> int:
     foresight.check_stored(simulation)
     offline.run(simulation)
     warn((*controller_manager.stalled(simulation), *workloads.missing(simulation)))
+    warn(in_turn.shortfall(simulation))
     content = simulation.as_json()
     if args.output in ("json", "yaml"):
         sys.stdout.write(formats.as_text(content, args.output))

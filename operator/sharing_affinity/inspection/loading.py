@@ -73,7 +73,8 @@ def build(
     """
     inventory = Inventory(documents, namespace or "default", stored, unlisted)
     simulation = _Loader(inventory, options).load(now, apply=True)
-    if simulation.rollouts:  # otherwise the input need not stay in memory
+    # Only a second run needs the input in memory.
+    if simulation.rollouts or sum(bool(rollout.made) for rollout in simulation.applied) > 1:
         simulation.reload = lambda: _Loader(inventory, options).load(now, apply=False)
     return simulation
 

@@ -53,7 +53,7 @@ def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
 def run(simulation: Simulation) -> Simulation:
     """Decide on all pending pods, in the operator's order, until nothing changes."""
     engine, decisions = simulation.engine, simulation.decisions
-    _play(simulation)
+    play(simulation)
     for key in simulation.pods:
         # Equal pods share an answer, which may name a claim of another pod.
         if isinstance(decisions.get(key), NotServed | None):
@@ -63,7 +63,8 @@ def run(simulation: Simulation) -> Simulation:
     return simulation
 
 
-def _play(simulation: Simulation) -> None:
+def play(simulation: Simulation) -> None:
+    """Decide, and take the steps of controllers and of repacking, until nothing changes."""
     settle(simulation)
     while rollout_steps.roll(simulation) or repacking.play(simulation, settle):
         settle(simulation)
@@ -74,7 +75,7 @@ def _try_luck(simulation: Simulation, again: Simulation) -> None:
     again.lucky = True
     rollout_steps.begin(again, len(again.unapplied))
     check_stored(again)
-    _play(again)
+    play(again)
     stopped = {identity_of(rollout.plan.workload.raw) for rollout in again.rollouts}
     for rollout in simulation.rollouts:
         rollout.ends_with_luck = identity_of(rollout.plan.workload.raw) not in stopped

@@ -37,6 +37,7 @@ def begin(simulation: Simulation, count: int) -> None:
         awaited = (*plan.current, *(plan.old if plan.ordered else ()))
         rollout.starting = [pod.key for pod in awaited if pod.key in simulation.pods]
         simulation.rollouts.append(rollout)
+        simulation.applied.append(rollout)
     _step_all(simulation)
 
 

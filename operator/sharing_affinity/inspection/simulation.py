@@ -65,6 +65,8 @@ class Simulation:
     users: dict[PodKey, list[PodKey]] = field(default_factory=dict)
     """The pods that have named each claim."""
     rollouts: list[Rollout] = field(default_factory=list)
+    applied: list[Rollout] = field(default_factory=list)
+    """The ``rollouts``, and those that are over."""
     unapplied: deque[Rollout] = field(default_factory=deque)
     """The workloads that wait for their turn, in the order of the files."""
     lucky: bool = False

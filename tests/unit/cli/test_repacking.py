@@ -55,7 +55,8 @@ def placed(content):
 @pytest.mark.parametrize(("flags", "pods"), [([], 30), (["--spread-devices=0"], 22)])
 def test_deployments_that_are_applied_together_run_as_densely_as_packed_ones(cli, flags, pods):
     file = cli.file(*machines(5, ("eth1", "eth2")), *(raw for name in "abcde" for raw in deployment(name, 6)))
-    assert len(placed(cli.answer("simulate", "-f", file, *flags))) == pods
+    code, out, _ = cli.run("simulate", "-f", file, *flags)  # it warns that fewer pods run in turn
+    assert (code, out.count("Allocated")) == (0, pods)
 
 
 def test_simulate_plays_repacking(cli):
