@@ -1,4 +1,4 @@
-"""Dumps of small clusters in which the workload `w` runs with subnet A, and what `simulate` says of a change."""
+"""Small dumps in which the workload `w` runs with subnet A, and what `simulate` says of a change."""
 
 import json
 import re
@@ -31,6 +31,7 @@ class Dump:
             name, created = f"w-{self._pods}", f"2025-01-01T00:{self._pods:02}:00Z"
             self._pods += 1
             labels = {"app": "w", "pod-template-hash": revision, "controller-revision-hash": revision}
+            labels["pod-template-generation"] = revision
             metadata = o.meta(name, "default", created=created, labels=labels, annotations=annotations or {})
             metadata["ownerReferences"] = [
                 {"apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": True}

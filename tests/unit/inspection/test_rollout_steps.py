@@ -75,3 +75,42 @@ def test_other_commands_give_the_warning_of_simulate(cli, command):
     dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 4).run("n2/a", 4)
     file = dump.file(workload("Deployment", "w", "b", replicas=8, strategy=rolling(0, 4)))
     assert "the rollout can stop" in cli.run(*command, "-f", file)[2]
+
+
+def stored(kind, name, claim_template, **metadata):
+    made = workload(kind, "w", claim_template, replicas=3)
+    return {
+        **made,
+        "metadata": o.meta(name, "default", name, **metadata),
+        "status": {"updateRevision": "new"},
+    }
+
+
+def test_a_stopped_deployment_continues_with_a_new_strategy(cli):
+    dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 3).run("", revision="new")
+    owners = [{"kind": "Deployment", "name": "w", "controller": True}]
+    dump.objects += [
+        stored("Deployment", "w", "b"),
+        stored("ReplicaSet", "w-old", "a", ownerReferences=owners),
+        stored("ReplicaSet", "w-new", "b", ownerReferences=owners),
+    ]
+    assert dump.apply(replicas=3, strategy=rolling(1, 2)) == "stops"
+    assert (dump.apply(replicas=3, strategy=rolling(1, 3)), dump.left) == ("", [3])
+
+
+def test_a_stateful_set_continues_below_its_former_partition(cli):
+    dump = Dump(cli, "StatefulSet", "n1/a", "n2/a").run("n1/a", 2).run("n2/a", revision="new")
+    dump.resize("n2/a", 1).objects.append(stored("StatefulSet", "w", "b"))
+    assert dump.apply(updateStrategy={"rollingUpdate": {"partition": 2}}) == ""
+    assert dump.apply(updateStrategy={"rollingUpdate": {"partition": 0}}) == "stops"
+
+
+def test_a_stopped_daemon_set_continues_without_its_surge(cli):
+    dump = Dump(cli, "DaemonSet", "n1/a", slots=1).run("n1/a").run("", revision="new")
+    terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]}]
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
+    dump.objects[-2]["spec"]["affinity"] = {"nodeAffinity": required}
+    generation = {"deprecated.daemonset.template.generation": "new"}
+    dump.objects.append(stored("DaemonSet", "w", "b", annotations=generation))
+    assert dump.apply(updateStrategy=rolling(1, 0)) == "stops"
+    assert (dump.apply(updateStrategy=rolling(0, 1)), dump.left) == ("", [])

@@ -74,10 +74,13 @@ def _deployment(workload: Workload) -> Plan:
     objects += workload.owned() + workload.adopted(TEMPLATE_HASH)
     pods, paused = _active(objects), workload.spec.flag("paused")
     same = next((owner for owner, raw in sets.items() if _has_template(raw, workload)), None)
+    # A manifest with the stored template continues a rollout that is under way.
+    earlier = {f"ReplicaSet/{owner.name}" for owner in sets if workload.is_applied and same and owner != same}
     old = [
         pod
-        for pod in pods
-        if not paused and workload.is_outdated(pod) and not (same and pod.owner == f"ReplicaSet/{same.name}")
+        for pod in ([] if paused else pods)
+        if (workload.is_outdated(pod) or pod.controller in earlier)
+        and not (same and pod.owner == f"ReplicaSet/{same.name}")
     ]
     outdated = {pod.key for pod in old}
     current = [pod for pod in pods if pod.key not in outdated]
@@ -222,10 +225,8 @@ def _daemon_set(workload: Workload) -> Plan:
         ),
     ]
     sample = workload.view({**workload.pod_spec, "tolerations": tolerations})
-    pods = {
-        pod.node_name or (pod.node_affinity.single_node() if pod.node_affinity else ""): pod
-        for pod in _active(workload.owned() + workload.adopted())
-    }
+    active = _active(workload.owned() + workload.adopted())
+    pods = {_node_of_daemon(pod): pod for pod in active}
     wanted, surplus = [], []
     for node in workload.surroundings.nodes:
         selected = sample.node_name in ("", node.name) and fit.selects(sample, node)
@@ -237,6 +238,9 @@ def _daemon_set(workload: Workload) -> Plan:
     rolling = wanted if strategy.text("type") != "OnDelete" else ()
     replaced = [node for node in rolling if node in pods and workload.is_outdated(pods[node])]
     nodes = [node for node in wanted if node not in pods] + replaced
+    # A rollout that surges has a second pod on some nodes. The simulation makes it again.
+    outdated = {node: pods[node] for node in replaced}
+    surplus += [pod for pod in active if outdated.get(_node_of_daemon(pod), pod) is not pod]
 
     def pod_on(node: str) -> Document:
         affinity = workload.pod_spec.get("affinity") or {}
@@ -254,7 +258,7 @@ def _daemon_set(workload: Workload) -> Plan:
         len(nodes),
         map(pod_on, nodes),
         surplus if workload.is_applied else [],
-        old=[pods[node] for node in replaced],
+        old=list(outdated.values()),
         surge=surge,
         unavailable=0
         if surge
@@ -263,6 +267,10 @@ def _daemon_set(workload: Workload) -> Plan:
         replaces=bool(replaced),
         in_place=True,
     )
+
+
+def _node_of_daemon(pod: Pod) -> str:
+    return pod.node_name or (pod.node_affinity and pod.node_affinity.single_node()) or ""
 
 
 def _job(workload: Workload) -> Plan:

@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from sharing_affinity.api import BadObject, Node, Pod, parse_node, parse_pod
+from sharing_affinity.api.controllers import parse_controller
 from sharing_affinity.api.reader import Reader, format_time
 from sharing_affinity.api.selectors import read_label_selector
 from sharing_affinity.manifests import kinds, naming
@@ -203,10 +204,17 @@ class Workload:
         """Whether the manifest changes the template of a stored workload."""
         return bool(self.stored and (self.stored.get("spec") or {}).get("template") != self.template.data)
 
+    @cached_property
+    def _stored_revision(self) -> tuple[str, str]:
+        """The label of the pods that a StatefulSet or DaemonSet has already replaced."""
+        stored = [self.stored] if self.stored and self.kind in ("StatefulSet", "DaemonSet") else []
+        return next((one.revision for one in valid(parse_controller, stored) if one.revision), ("", ""))
+
     def is_outdated(self, pod: Pod) -> bool:
         """Whether a pod is of an earlier template. Without the stored workload, only its claims show this."""
         if self.stored is not None:
-            return self.is_revised
+            label, revision = self._stored_revision
+            return self.is_revised or pod.labels.get(label, revision) != revision
         if not self.is_applied:
             return False
         asked = self.sample.requests
