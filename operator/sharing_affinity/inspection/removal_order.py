@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from math import inf
 
@@ -29,20 +29,20 @@ def of_scale_down(simulation: Simulation, rollout: Rollout) -> list[Pod]:
     pods = [simulation.every_pod[pod.key] for pod in plan.current]
     # A ReplicaSet without a Deployment has no related pods, so all its ranks are equal.
     ranked = (*pods, *plan.old) if plan.workload.raw["kind"] == "Deployment" else ()
-    ranks, costs = Counter(pod.node_name for pod in ranked), _costs(simulation, pods)
+    ranks = Counter(pod.node_name for pod in ranked)
     pods.sort(key=lambda pod: (pod.meta.created, pod.meta.name), reverse=True)
-    return sorted(pods, key=lambda pod: (_health(pod), costs[pod.key], -ranks[pod.node_name]))
+    return sorted(pods, key=lambda pod: (_health(pod), plan.costs.get(pod.key, 0), -ranks[pod.node_name]))
 
 
 def of_rollout(simulation: Simulation, rollout: Rollout, *, lucky: bool) -> list[Pod]:
     """Sort the old pods of a Deployment, just before the first one goes. Its oldest ReplicaSet goes first."""
     plan, pods = rollout.plan, [simulation.every_pod[pod.key] for pod in rollout.old]
-    costs, chance = _costs(simulation, pods), _Chance(simulation, pods, plan.barred_nodes, lucky)
+    chance = _Chance(simulation, pods, plan.barred_nodes, lucky)
     ranks = _Ranks(simulation, rollout)
 
     def certain(pod: Pod) -> tuple[bool, str, str, int, int]:
         age = plan.revisions.get(pod.controller, "")
-        return is_serving(pod), age, pod.controller, _health(pod), costs[pod.key]
+        return is_serving(pod), age, pod.controller, _health(pod), plan.costs.get(pod.key, 0)
 
     # With fewer replicas, the Deployment scales down before it rolls.
     excess = len(pods) - plan.wanted
@@ -66,10 +66,6 @@ def _health(pod: Pod) -> int:
     if not pod.node_name:
         return 0
     return {"Pending": 1, "Unknown": 2}.get(pod.phase, 3 + pod.ready)
-
-
-def _costs(simulation: Simulation, pods: Sequence[Pod]) -> Mapping[tuple[str, str], int]:
-    return {pod.key: 0 for pod in pods}
 
 
 class _Ranks:

@@ -3,6 +3,10 @@
 from harness.rollout_dumps import Dump, rolling
 
 
+def cost(value):
+    return {"controller.kubernetes.io/pod-deletion-cost": str(value)}
+
+
 def test_the_first_pod_goes_from_the_fullest_node(cli):
     dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 3).run("n2/a")
     assert dump.apply() == "stops"
@@ -60,3 +64,17 @@ def test_a_scale_down_takes_unready_pods_and_then_the_newest_of_the_fullest_node
 def test_a_replica_set_without_a_deployment_has_no_ranks(cli):
     dump = Dump(cli, "ReplicaSet", "n1/a", "n2/a").run("n1/a", 3).run("n2/a")
     assert (dump.apply("a", replicas=3), dump.left) == ("", [0, 1, 2])
+
+
+def test_one_cost_for_each_device_leaves_nothing_to_chance(cli):
+    dump = Dump(cli, "Deployment", *(f"n{number}/a" for number in range(4)))
+    for number in range(4):
+        dump.run(f"n{number}/a", 4, annotations=cost(number))
+    assert (dump.apply(), dump.left) == ("", [])
+    assert (dump.apply(strategy=rolling(4, 3)), dump.left[1:]) == ("stops", list(range(4, 16)))
+
+
+def test_a_scale_down_takes_the_lower_cost_before_the_fuller_node(cli):
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n2/a", annotations=cost(-1))
+    dump.run("n1/a", 2).run("n1/a", annotations=cost("many"))
+    assert (dump.apply("a", replicas=2), dump.left) == ("", [1, 2])

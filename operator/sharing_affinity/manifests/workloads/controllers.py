@@ -30,6 +30,7 @@ from sharing_affinity.manifests.workloads.workload import (
 from sharing_affinity.nodes import fit
 
 _COMPLETION_INDEX: Final = "batch.kubernetes.io/job-completion-index"
+_DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
 _JOB_CONTROLLER: Final = "kubernetes.io/job-controller"
 _JOB_ENDS: Final = ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
 _DAEMON_TOLERATIONS: Final = (
@@ -49,6 +50,17 @@ def _active(objects: Iterable[JSON]) -> list[Pod]:
     return sorted(pods, key=lambda pod: (not pod.node_name, pod.meta.created, pod.meta.name), reverse=True)
 
 
+def _costs(objects: Iterable[JSON]) -> dict[tuple[str, str], int]:
+    """Read the deletion costs of those pods that have a valid one."""
+    costs = {}
+    for metadata in (raw["metadata"] for raw in objects):
+        annotations = metadata.get("annotations")
+        text = str(annotations.get(_DELETION_COST)) if isinstance(annotations, dict) else ""
+        if re.fullmatch("-?[0-9]{1,10}", text):
+            costs[metadata["namespace"], metadata["name"]] = int(text)
+    return costs
+
+
 def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: list[Pod]) -> Plan:
     """Bring the pods of one ReplicaSet to the wanted number."""
     wanted, stored = workload.replicas, workload.stored
@@ -62,7 +74,8 @@ def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: li
 
 
 def _replica_set(workload: Workload) -> Plan:
-    return _replicas(workload, workload.as_owner, {}, _active(workload.owned() + workload.adopted()))
+    objects = workload.owned() + workload.adopted()
+    return replace(_replicas(workload, workload.as_owner, {}, _active(objects)), costs=_costs(objects))
 
 
 def _deployment(workload: Workload) -> Plan:
@@ -90,7 +103,7 @@ def _deployment(workload: Workload) -> Plan:
         same = next(controller_of(raw) for raw in objects if raw["metadata"]["name"] == newest)
     owner = same or Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
     labels = {TEMPLATE_HASH: owner.name.rpartition("-")[2]}
-    plan = _replicas(workload, owner, labels, current)
+    plan = replace(_replicas(workload, owner, labels, current), costs=_costs(objects))
     if not paused and (owner not in sets or _has_template(sets[owner], workload)):
         # Pods of a ReplicaSet that the input lacks may be of any revision.
         plan.controllers = [_current_set(workload, owner, labels if owner in sets or not same else {})]

@@ -52,6 +52,8 @@ class Plan:
     """Whether the last of the new pods are the successors of the ``old`` ones, in the same order."""
     ordered: bool = False
     """Whether old pods go only while all pods are available."""
+    costs: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """The deletion costs of the pods that have one."""
     revisions: Mapping[str, str] = field(default_factory=dict)
     """When each owner of old pods was created."""
     barred_nodes: frozenset[str] = frozenset()
