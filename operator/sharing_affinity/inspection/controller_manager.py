@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from typing import Final
 
 from sharing_affinity.api import Pod, extended_resources
 from sharing_affinity.api.pods import PodClaim
@@ -14,6 +15,11 @@ from sharing_affinity.engine import Applied, Gone, Placed, PodKey
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests import claim_templates
 from sharing_affinity.manifests.inventory import EPOCH
+
+_BY_DEVICE: Final = (
+    'to remove them device by device, add the annotation sharingaffinity.dev/delete-by-device: "true" to the '
+    "pod template, and apply that change first"
+)
 
 
 def admit(simulation: Simulation, pod: Pod, owned: Mapping[tuple[str, str], str]) -> Pod:
@@ -102,7 +108,8 @@ def stalled(simulation: Simulation) -> Iterator[str]:
 
 def _why_stalled(rollout: Rollout) -> str:
     if rollout.ends_with_luck:
-        return "the rollout can stop, depending on which old pods Kubernetes removes first"
+        advice = "" if rollout.plan.costs else f"; {_BY_DEVICE}"
+        return f"the rollout can stop, depending on which old pods Kubernetes removes first{advice}"
     if not rollout.left:
         return f"the rollout stops because {len(rollout.starting)} new pod(s) stay pending"
     return f"the rollout stops because new pods stay pending; {rollout.left} old pod(s) keep their devices"

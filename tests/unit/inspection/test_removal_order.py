@@ -78,3 +78,11 @@ def test_a_scale_down_takes_the_lower_cost_before_the_fuller_node(cli):
     dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n2/a", annotations=cost(-1))
     dump.run("n1/a", 2).run("n1/a", annotations=cost("many"))
     assert (dump.apply("a", replicas=2), dump.left) == ("", [1, 2])
+
+
+def test_only_pods_without_costs_get_the_hint_at_the_annotation(cli):
+    for annotations in ({}, cost(1)):
+        dump = Dump(cli, "Deployment", "n1/a", "n2/a")
+        dump.run("n1/a", 4, annotations=annotations).run("n2/a", 4, annotations=annotations)
+        assert dump.apply(strategy=rolling(0, 4)) == "can stop"
+        assert ("sharingaffinity.dev/delete-by-device" in dump.errors) != bool(annotations)
