@@ -120,7 +120,9 @@ class Problem(NamedTuple):
     def devices(self) -> list[DeviceId]:
         """The devices that match a request."""
         leaves = (leaf for claim in self.requests for request in claim for leaf in request)
-        return list(dict.fromkeys(one.id for leaf in leaves if not leaf.spec.admin for one in leaf.candidates))
+        return list(
+            dict.fromkeys(one.id for leaf in leaves if not leaf.spec.admin for one in leaf.candidates)
+        )
 
     def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:
         """The preferred keys of a request for the driver of a device."""

@@ -339,8 +339,8 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     STALLED = (
-        "the rollout of {kind} {name} cannot finish: no new pod fits, and its strategy removes no further old "
-        "pod before a new one runs",
+        "the rollout of {kind} {name} cannot finish: no new pod fits, and its strategy removes no further "
+        "old pod before a new one runs",
         "{remedies}",
         Actor.OWNER,
     )

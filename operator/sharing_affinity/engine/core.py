@@ -346,6 +346,14 @@ class Engine:
         """The deletion costs to write to the pods of a controller."""
         return costs.due(self._state, owner_uid)
 
+    def stop_keeping(self) -> bool:
+        """Keep no device for successors any longer, for callers whose time stands still. False: none was."""
+        was_keeping = bool(self._state.kept.by_device)
+        if was_keeping:
+            self._state.kept.clear()
+            self.renew()
+        return was_keeping
+
     def withdrawn(self) -> tuple[str, ...]:
         """Assumed claims, by UID, whose devices were given back to kube-scheduler since the last call. Their
         allocations must not be written any more."""

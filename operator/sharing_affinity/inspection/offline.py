@@ -65,8 +65,9 @@ def run(simulation: Simulation) -> Simulation:
 
 def play(simulation: Simulation) -> None:
     """Decide, and take the steps of controllers and of repacking, until nothing changes."""
+    engine = simulation.engine
     settle(simulation)
-    while rollout_steps.roll(simulation) or repacking.play(simulation, settle):
+    while rollout_steps.roll(simulation) or repacking.play(simulation, settle) or engine.stop_keeping():
         settle(simulation)
 
 

@@ -85,6 +85,8 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     if _HOLDERS in content:
         advice = {_with_reason(content[_HOLDERS]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
+    if "rollout" in content:  # nothing else helps
+        advice = {_with_reason(content["rollout"]): None}
     if advice:
         print("What to do:")
     for actor, text in advice:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from functools import cached_property
 
 from sharing_affinity.allocator import NodeError, Problem, Solution
@@ -123,7 +122,7 @@ class Attempt(NodeFit):
             if (kept := self._kept_from) is not None:
                 devices = problem.devices()
                 shares += kept.holds(devices)
-                problem = replace(problem, closed={*problem.closed, *filter(kept.is_closed, devices)})
+                problem = problem._replace(closed={*problem.closed, *filter(kept.is_closed, devices)})
             if not (shares or state.plans.moves.active):
                 return self._solve(node, problem)
             with WhatIf(state) as world:

@@ -27,9 +27,9 @@ from sharing_affinity.engine.preemption.holders import Allowance, Holder, holder
 from sharing_affinity.engine.preemption.outcome import Outcome, carried_out, devices_of, without
 from sharing_affinity.engine.preemption.repacker import Repacker, Survey
 from sharing_affinity.engine.state.moves import Move
-from sharing_affinity.extraction import Extracted
 from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.workloads.objects import revision_of
+from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.preemption import Victims, ranked, victims_of

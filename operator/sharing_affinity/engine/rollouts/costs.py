@@ -22,13 +22,13 @@ _LOWEST: Final = -1_000_000
 
 def due(state: ClusterState, owner_uid: str) -> list[tuple[Pod, int]]:
     """The costs to write for a controller. Without any, it is not asked for again until a pod changes."""
-    costs = missing_costs(state, state.workload_objects.owned_by(owner_uid))
+    costs = _missing(state, state.workload_objects.owned_by(owner_uid))
     if not costs:
         state.workload_objects.lacking_costs.pop(owner_uid, None)
     return [(state.pods[key], cost) for key, cost in costs.items()]
 
 
-def missing_costs(state: ClusterState, pods: Iterable[Pod]) -> dict[PodKey, int]:
+def _missing(state: ClusterState, pods: Iterable[Pod]) -> dict[PodKey, int]:
     """The costs for those pods of one ReplicaSet that ask for one, and have none."""
     groups: dict[DeviceId, list[Pod]] = defaultdict(list)
     for pod in pods:

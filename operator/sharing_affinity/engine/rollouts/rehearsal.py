@@ -61,7 +61,7 @@ class Rehearsal:
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
     def clean(self, node: Node, *, of_pods: bool) -> None:
-        """Free the devices of a node that new pods could use. ``of_pods``: let the node stand for a new one."""
+        """Free the devices of a node that new pods could use. ``of_pods``: also take its pods away."""
         state = self._state
         if (attempt := self._attempt(self._next(node))) is None:
             return

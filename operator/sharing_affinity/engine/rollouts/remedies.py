@@ -90,12 +90,17 @@ class Remedies:
             devices = tuple(device for uid in claims[pod.key] for device in state.ledger.devices_of(uid))
             holders = {hold.uid for device in devices for hold in state.ledger.occupancy(device).holds}
             seen[devices] += 1
-            return pod.ready, pod.replica.cost or 0, pod.node_name in usable and holders <= own, -seen[devices]
+            return (
+                pod.ready,
+                pod.replica.cost or 0,
+                pod.node_name in usable and holders <= own,
+                -seen[devices],
+            )
 
         return sorted(old, key=turn)
 
     def _devices_for(self, pods: int) -> int:
-        """The clean devices that so many new pods need, on nodes like one that they can use. 0: none helps."""
+        """The clean devices for so many new pods, on nodes like one that they can use. 0: none helps."""
         for node in self._models():
             used: set[DeviceId] = set()
             counts = [0]

@@ -133,8 +133,8 @@ class Stalls:
         return Standstill(workload.kind, waiters, old, ending, missing, unavailable)
 
     def _current(self, live: list[Pod], top: Controller | None, since: float) -> Hashable:
-        """The revision to which the workload rolls. Without its objects, that of the youngest pod."""
-        youngest = sorted(live, key=lambda pod: (pod.meta.created, self._waits(pod)), reverse=True)
+        """The revision to which the workload rolls. Without its objects, that of the youngest waiting pod."""
+        youngest = sorted(live, key=lambda pod: (self._waits(pod), pod.meta.created), reverse=True)
         one_each = {revision_of(pod): pod for pod in youngest}
         for revision, pod in one_each.items():
             if top is not None and top.kind == "Deployment":

@@ -127,6 +127,9 @@ class KeptDevices:
             self.by_device = {device: shares for device, shares in left if shares}
             self.workloads = {s.workload for shares in self.by_device.values() for s in shares.values()}
 
+    def clear(self) -> None:
+        self.by_device, self.workloads = {}, set()
+
     def is_wanted(self, share: Share, now: float) -> bool:
         """Whether the controller still wants a successor."""
         objects, workload = self._objects, share.workload
