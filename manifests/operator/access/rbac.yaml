@@ -73,8 +73,8 @@ rules:
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaimtemplates]
     verbs: [get, list]
-  # Which pod a controller would make now. Without these, repacking moves nothing, and all else works. List is for a
-  # new leader, which may know a controller only by its UID.
+  # Which pod a controller would make now. Without these, repacking moves nothing, and rollouts get less help. List is
+  # for a new leader, which may know a controller only by its UID.
   - apiGroups: [apps]
     resources: [deployments, daemonsets]
     verbs: [get]
@@ -98,7 +98,7 @@ rules:
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitypools]
     verbs: [list, create, patch, delete]
-  # The condition of pods that wait (--pod-conditions), and the marks that wake a preempting pod.
+  # The condition of pods that wait (--pod-conditions), the marks that wake a preempting pod, and deletion costs.
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]

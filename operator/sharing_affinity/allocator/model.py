@@ -117,13 +117,6 @@ class Problem(NamedTuple):
     spare: bool = False
     """Whether a preferred key may take a clean device: see :mod:`preference`."""
 
-    def devices(self) -> list[DeviceId]:
-        """The devices that match a request."""
-        leaves = (leaf for claim in self.requests for request in claim for leaf in request)
-        return list(
-            dict.fromkeys(one.id for leaf in leaves if not leaf.spec.admin for one in leaf.candidates)
-        )
-
     def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:
         """The preferred keys of a request for the driver of a device."""
         return self.preferred.get((candidate.id[0], self.claims[leaf.claim].meta.uid, leaf.name), ())

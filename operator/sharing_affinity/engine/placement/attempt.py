@@ -11,7 +11,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import ordinary
-from sharing_affinity.engine.placement.candidates import affinity_problem
+from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
 from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -120,7 +120,7 @@ class Attempt(NodeFit):
             problem = affinity_problem(state, self.reader, self.pod_claims, node, self.now, self.is_closed)
             shares: list[tuple[DeviceId, Hold]] = []
             if (kept := self._kept_from) is not None:
-                devices = problem.devices()
+                devices = matching_devices(problem)
                 shares += kept.holds(devices)
                 problem = problem._replace(closed={*problem.closed, *filter(kept.is_closed, devices)})
             if not (shares or state.plans.moves.active):

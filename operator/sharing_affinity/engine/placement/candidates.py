@@ -65,6 +65,11 @@ def affinity_problem(
     )
 
 
+def matching_devices(problem: Problem) -> list[DeviceId]:
+    leaves = (leaf for claim in problem.requests for request in claim for leaf in request)
+    return list(dict.fromkeys(one.id for leaf in leaves if not leaf.spec.admin for one in leaf.candidates))
+
+
 def has_spare_devices(state: ClusterState, pod_claims: PodClaims) -> bool:
     """Whether the reserve of clean devices remains if each request locks new ones."""
     wanted = sum(max(way.spec.count for way in request) or 1 for request in pod_claims.alternatives)

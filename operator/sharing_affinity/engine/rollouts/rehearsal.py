@@ -9,7 +9,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.storage import NO_STORAGE
 from sharing_affinity.engine.placement import node_choice
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.candidates import affinity_problem
+from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
 from sharing_affinity.engine.placement.contest import Winner
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
@@ -66,7 +66,7 @@ class Rehearsal:
         if (attempt := self._attempt(self._next(node))) is None:
             return
         problem = affinity_problem(state, self._placer.reader, attempt.pod_claims, node, attempt.now)
-        for device in problem.devices():
+        for device in matching_devices(problem):
             for hold in state.ledger.occupancy(device).holds:
                 self._world.hold(hold.uid, ())
         for pod in tuple(state.usage.load(node.name).pods.values()) if of_pods else ():

@@ -94,7 +94,7 @@ class KeptDevices:
             for device in {device for device, _ in held if device not in self.closed}:
                 shares = self.by_device.setdefault(device, {})
                 if (known := shares.get(claim.meta.uid)) is not None:
-                    shares[claim.meta.uid] = known._replace(until=max(until, known.until))
+                    shares[claim.meta.uid] = known._replace(until=until)
                     continue
                 holds = tuple(hold for one, hold in held if one == device)
                 shares[claim.meta.uid] = Share(workload, pod.priority, pod.node_name, holds, now, until)
@@ -138,7 +138,7 @@ class KeptDevices:
         if is_outdated or controller is None:
             return is_outdated or not objects.is_deleted(workload)
         live = [pod for pod in objects.pods_of(workload) if not pod.meta.deleting]
-        served = [pod for pod in live if pod.node_name or self._pods.is_served(pod)]
+        served = [pod for pod in live if self._pods.is_served(pod)]
         if not controller.replicas or workload.kind == "DaemonSet":
             return bool(controller.replicas) and all(pod.node_name != share.node for pod in served)
         return len(served) < max(controller.replicas, len(live)) or len(set(map(revision_of, live))) > 1

@@ -1,0 +1,59 @@
+"""An engine with workloads. Each test takes the steps of their controllers itself."""
+
+from harness import objects as o
+from harness.apps import workload
+from harness.preempting import Preempting
+from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
+from sharing_affinity.api.reader import format_time
+
+BY_DEVICE = {DELETE_BY_DEVICE_ANNOTATION: "true"}
+
+
+def nodes(*names, devices=("eth1",), slots="4"):
+    return [
+        raw
+        for name in names
+        for raw in (
+            o.node(name),
+            o.metadata_slice(pool=name),
+            o.device_slice([o.device(one, slots) for one in devices], pool=name),
+        )
+    ]
+
+
+class WithWorkloads:
+    """For a `Preempting` world. A pod's subnet is also its revision."""
+
+    def declare(self, kind, name="web", **spec):
+        self.show({**workload(kind, name, "nic", **spec), "metadata": o.meta(name, "default")})
+        self.kind = kind
+
+    def replica(self, name, subnet, priority=0, *, node="", annotations=None, revision="", **spec):
+        """Start a pod of the workload that its name begins with. Returns its devices."""
+        app, revision = name.partition("-")[0], revision or subnet
+        owner, labels = f"{self.kind}/{app}", {"controller-revision-hash": revision}
+        if self.kind == "Deployment":
+            owner, labels = f"ReplicaSet/{app}-{revision}", {"pod-template-hash": revision}
+        if node:
+            term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
+            required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+            spec["affinity"] = {"nodeAffinity": required}
+        devices = self.start(name, subnet, priority, owner=owner, labels=labels, **spec)
+        if annotations:
+            self.change(("default", name), "metadata", annotations=annotations)
+        return devices
+
+    def fill(self, subnet, **pods_by_node):
+        """Start the pods web-0, web-1 and so on."""
+        places = [node for node, count in pods_by_node.items() for _ in range(count)]
+        for number, node in enumerate(places):
+            assert self.replica(f"web-{number}", subnet, node=node)
+
+    def terminate(self, name, grace=30):
+        self.change(("default", name), "metadata", deletionTimestamp=format_time(self.now + grace))
+        self.run()
+
+
+class Rolling(WithWorkloads, Preempting):
+    def __init__(self, *raws, mode="off", **options):
+        super().__init__(mode, *(raws or nodes("n1")), scoring=True, **options)

@@ -1,0 +1,66 @@
+"""The deletion costs that the operator writes."""
+
+import pytest
+from harness.rollouts import BY_DEVICE, Rolling, nodes
+
+from sharing_affinity.api.replicas import DELETION_COST
+
+
+def world_with(kind="Deployment", **pods_by_node):
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    world.declare(kind)
+    world.fill("a", **pods_by_node)
+    return world
+
+
+def annotate(world, *numbers, **more):
+    for number in numbers:
+        world.change(("default", f"web-{number}"), "metadata", annotations=BY_DEVICE | more)
+
+
+def write(world):
+    """Store the costs that are due, and return them by the number of the pod."""
+    owners = tuple(world.engine.workloads.objects.lacking_costs)
+    due = {int(pod.meta.name[4:]): cost for one in owners for pod, cost in world.engine.missing_costs(one)}
+    for number, cost in due.items():
+        annotate(world, number, **{DELETION_COST: str(cost)})
+    return due
+
+
+def test_each_device_has_one_cost_and_the_emptiest_goes_first():
+    world = world_with(n1=1, n2=3, n3=2)
+    annotate(world, *range(6))
+    assert write(world) == {0: -3, 1: -1, 2: -1, 3: -1, 4: -2, 5: -2}
+    assert write(world) == {}
+    assert not world.engine.workloads.objects.lacking_costs
+
+
+def test_later_pods_join_their_device_or_go_before_all_others():
+    world = world_with(n1=2)
+    annotate(world, 0, 1)
+    write(world)
+    world.replica("web-2", "a", node="n2", annotations=BY_DEVICE)
+    world.replica("web-3", "a", node="n1", annotations=BY_DEVICE)
+    assert write(world) == {2: -2, 3: -1}
+
+
+def test_a_device_that_another_workload_holds_goes_last():
+    world = world_with(n1=1, n2=2)
+    world.replica("other-0", "a", node="n1")
+    annotate(world, 0, 1, 2)
+    assert write(world) == {0: -1, 1: -2, 2: -2}
+
+
+@pytest.mark.parametrize("cost", ["100", "0", "-2147483648"])
+def test_the_cost_of_somebody_else_stays_and_is_not_copied(cost):
+    world = world_with(n1=2)
+    annotate(world, 0, **{DELETION_COST: cost})
+    annotate(world, 1)
+    assert write(world) == {1: -1}
+
+
+def test_pods_without_the_annotation_and_members_of_a_statefulset_get_none():
+    assert not world_with(n1=2).engine.workloads.objects.lacking_costs
+    world = world_with("StatefulSet", n1=2)
+    annotate(world, 0, 1)
+    assert write(world) == {}

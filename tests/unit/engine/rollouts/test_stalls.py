@@ -1,0 +1,142 @@
+"""What the pods of a rollout that cannot finish are told. Real controllers carry the remedies out in
+tests/integration/test_rollout_histories.py."""
+
+import pytest
+from harness import objects as o
+from harness.node_groups import Scaling, node_group
+from harness.rollout_dumps import rolling
+from harness.rollouts import BY_DEVICE, Rolling, WithWorkloads, nodes
+
+from sharing_affinity.api.replicas import DELETION_COST
+
+RECREATE = "use the strategy Recreate"
+
+
+def remedies(world, pod="web-new"):
+    world.wait(6)
+    stall = world.answers[pod].stall
+    assert world.engine.explain(("default", pod), world.now).stall == stall
+    return stall and stall.advice.split(", or ")
+
+
+def full(count=1, *, each=4, mode="off", **spec):
+    """A Deployment has pods on all devices, and a new pod waits."""
+    names = [f"n{number}" for number in range(count)]
+    world = Rolling(*nodes(*names), mode=mode)
+    world.declare("Deployment", **{"replicas": count * each, "strategy": rolling(1, 0), **spec})
+    world.fill("a", **dict.fromkeys(names, each))
+    assert not world.replica("web-new", "b")
+    return world
+
+
+def test_the_message_names_the_workload_and_gives_no_other_advice():
+    world = full(each=3, mode="close")
+    assert remedies(world) == ["set maxUnavailable to 3", RECREATE, "add 1 clean device(s)"]
+    message = world.answers["web-new"].message
+    assert message.startswith("the rollout of Deployment web cannot finish: ")
+    assert "wait" not in message.lower()
+    assert not world.closed()
+
+
+def test_without_costs_the_numbers_hold_for_the_worst_order():
+    assert remedies(full(4)) == ["set maxUnavailable to 13", RECREATE, "add 3 clean device(s)"]
+
+
+def test_with_costs_one_device_is_enough():
+    world = full(4)
+    for number in range(16):
+        annotations = BY_DEVICE | {DELETION_COST: str(-1 - number // 4)}
+        world.change(("default", f"web-{number}"), "metadata", annotations=annotations)
+    assert remedies(world) == ["set maxUnavailable to 4", RECREATE, "add 1 clean device(s)"]
+
+
+def test_only_devices_help_if_another_workload_keeps_the_lock():
+    world = full(each=3)
+    assert world.start("other", "a")
+    assert remedies(world) == ["add 1 clean device(s)"]
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [{"strategy": rolling(1, 1)}, {"paused": True}, {"strategy": {"type": "Recreate"}}],
+    ids=["the controller goes on", "paused", "Recreate"],
+)
+def test_a_rollout_that_has_not_stopped_for_devices_is_not_told(spec):
+    assert remedies(full(**spec)) is None
+
+
+def test_room_that_an_ending_pod_frees_is_awaited():
+    world = full(2, each=1, strategy=rolling(1, 1))
+    world.terminate("web-0")
+    assert remedies(world) is None
+
+
+def test_a_pod_that_fits_no_clean_device_gets_its_own_reason():
+    world = full(each=3)
+    world.end("web-new")
+    world.replica("web-huge", "b", slots="5")
+    assert remedies(world, "web-huge") is None
+
+
+def test_the_message_ends_with_its_cause():
+    world = full(each=3)
+    assert remedies(world)
+    world.declare("Deployment", replicas=3, paused=True)
+    world.wait(24)
+    assert "rollout" not in world.answers["web-new"].message
+
+
+def test_an_equal_pod_of_another_workload_is_not_told():
+    world = full(each=3)
+    world.replica("other-0", "b")
+    assert remedies(world)
+    assert remedies(world, "other-0") is None
+
+
+@pytest.mark.parametrize(
+    ("partition", "expected"),
+    [(0, ["delete its 3 old pod(s) at once", "add 1 clean device(s)"]), (3, None)],
+)
+def test_a_statefulset(partition, expected):
+    world = Rolling(*nodes("n1", "n2"))
+    world.declare("StatefulSet", replicas=4, updateStrategy={"rollingUpdate": {"partition": partition}})
+    world.fill("a", n1=2, n2=2)
+    world.end("web-3")
+    world.replica("web-new", "b")
+    assert remedies(world) == expected
+
+
+def test_a_daemonset_that_surges():
+    world = Rolling(*nodes("n1", "n2"))
+    world.declare("DaemonSet")
+    world.fill("a", n1=1, n2=1)
+    world.replica("web-new", "b", node="n1")
+    devices = "add 2 clean device(s) on node(s) n1, n2"
+    assert remedies(world) == ["set maxSurge to 0 and maxUnavailable to 1", devices]
+
+
+def test_a_daemonset_beside_its_clients():
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    world.declare("DaemonSet")
+    world.fill("a", n1=1, n2=1, n3=1)
+    for node in ("n1", "n3"):
+        world.start(f"client-{node}", "a", nodeSelector={"kubernetes.io/hostname": node})
+    world.end("web-0")
+    world.replica("web-new", "b", node="n1")
+    assert remedies(world) == ["add 2 clean device(s) on node(s) n1, n3"]
+
+
+def test_a_node_group_adds_the_device():
+    class World(WithWorkloads, Scaling):
+        pass
+
+    world = World(node_group())
+    world.boot("n1", devices=1)
+    world.declare("Deployment", replicas=3)
+    world.fill("a", n1=3)
+    world.replica("web-new", "b", **o.cpu("1"))
+    assert remedies(world)
+    assert len(world.plan().groups["nics"].nodes) == 1
+    world.boot("n2", devices=1)
+    world.wait(12)
+    assert world.devices("web-new")
