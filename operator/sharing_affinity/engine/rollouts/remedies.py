@@ -61,7 +61,9 @@ class Remedies:
             for gone, pod in enumerate(old, 1):
                 rehearsal.leave([pod])
                 needed = max(needed, unplaced - (len(old) - gone))
-                while unplaced and rehearsal.arrive():
+                # Only this node has more room. At the end, rules between pods may have opened others.
+                node = self._state.nodes.get(pod.node_name) if gone < len(old) else None
+                while unplaced and rehearsal.arrive(node):
                     unplaced = 0 if rehearsal.shares_claim else unplaced - 1
                 if not unplaced:
                     break

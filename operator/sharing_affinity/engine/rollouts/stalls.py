@@ -27,6 +27,8 @@ SETTLE: Final = 2.0
 """Seconds between two looks at the pods of a workload."""
 AGAIN: Final = 20.0
 """Seconds until a workload is judged again although its pods are the same. Its strategy may have changed."""
+FOR_EACH_POD: Final = 0.2
+"""Seconds for which a rehearsal stands, for each old pod. It delays decisions, so large ones are rare."""
 _KINDS: Final = ("Deployment", "StatefulSet", "DaemonSet")
 
 
@@ -37,6 +39,8 @@ class _Observed:
     look_at: float
     judged_at: float = -inf
     finding: Finding | None = None
+    rehearsed: tuple[Hashable, float] = None, -inf
+    """The numbers of the last rehearsal, and until when it stands."""
 
 
 class Stalls:
@@ -80,7 +84,14 @@ class Stalls:
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> None:
         since = max(observed.changed_at, observed.judged_at + SETTLE)
         try:
-            observed.finding, observed.judged_at = self.judge(workload, now, since), now
+            if (rollout := self._standstill(workload, since)) is None:
+                observed.finding, observed.rehearsed = None, (None, -inf)
+            else:
+                numbers, (rehearsed, until) = (rollout.missing, rollout.unavailable), observed.rehearsed
+                if numbers != rehearsed or now >= until:
+                    observed.finding = self._finding(workload, rollout, now)
+                    observed.rehearsed = numbers, now + FOR_EACH_POD * len(rollout.old)
+            observed.judged_at = now
         except NotReady:
             observed.look_at = now + SETTLE / 4
 
@@ -92,12 +103,12 @@ class Stalls:
         pods = (pod for pod in self._objects.pods_of(workload) if not pod.meta.deleting)
         return hash(frozenset((pod.meta.uid, self._waits(pod)) for pod in pods))
 
-    def judge(self, workload: Ref, now: float, since: float = -inf) -> Finding | None:
-        """Why a rollout cannot finish. Raises `NotReady`, also until its objects were read ``since``."""
-        if (rollout := self._standstill(workload, since)) is None:
-            return None
-        if any(map(self._state.plans.evicts_for, rollout.waiters)):
-            return None
+    def judge(self, workload: Ref, now: float) -> Finding | None:
+        """Why a rollout cannot finish, in the present state. Raises `NotReady`."""
+        rollout = self._standstill(workload, -inf)
+        return self._finding(workload, rollout, now) if rollout is not None else None
+
+    def _finding(self, workload: Ref, rollout: Standstill, now: float) -> Finding | None:
         with suppress(Abort, NodeError):
             if remedies := Remedies(self._state, self._placer, rollout, now).find():
                 return Cause.STALLED(kind=workload.kind, name=workload.name, remedies=", or ".join(remedies))
@@ -110,6 +121,7 @@ class Stalls:
         return controller
 
     def _standstill(self, workload: Ref, since: float) -> Standstill | None:
+        """Raises `NotReady` until the controllers were read ``since``."""
         pods, top = self._objects.pods_of(workload), self._read(workload, since)
         live = [pod for pod in pods if not pod.meta.deleting]
         if not live or (top is not None and not (top.rolls and top.replicas)):
@@ -127,7 +139,7 @@ class Stalls:
             if len(old) + served > top.min_available:
                 return None  # the controller removes an old pod once these are available
             missing, unavailable = top.replicas - served, top.replicas - top.min_available
-        if not (waiters and old and missing > 0):
+        if not (waiters and old and missing > 0) or any(map(self._state.plans.evicts_for, waiters)):
             return None
         ending = [pod for pod in pods if pod.meta.deleting]
         return Standstill(workload.kind, waiters, old, ending, missing, unavailable)

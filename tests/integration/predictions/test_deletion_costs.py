@@ -1,0 +1,52 @@
+"""The writes of deletion costs, with the shipped role and a real API server."""
+
+import pytest
+from harness.faults import FaultProxy
+from harness.operator import MERGE, eventually, running
+from harness.rollouts import BY_DEVICE
+
+from e2e.errors import ApiError
+from sharing_affinity.api import parse_pod
+from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.runtime import deletion_costs
+from sharing_affinity.runtime.kube.client import JSON_PATCH
+
+pytestmark = pytest.mark.integration
+
+
+def annotate(stage, pod, annotations):
+    patch = {"metadata": {"annotations": annotations}}
+    stage.cluster.request("PATCH", stage.path("pod", pod["metadata"]["name"]), patch, content_type=MERGE)
+
+
+def costs(stage, app):
+    return [pod["metadata"].get("annotations", {}).get(DELETION_COST) for pod in stage.pods(app)]
+
+
+def test_only_pods_that_ask_are_written_and_each_once(installed, stage, tmp_path):
+    stage.nics(stage.node("n1"))
+    cluster, kubeconfig = installed
+    with (
+        FaultProxy(cluster.kubeconfig) as proxy,
+        running(proxy.kubeconfig(kubeconfig, tmp_path / "config"), "--fence-settle=0"),
+    ):
+        stage.serve("deployments", "plain", 2, "b")
+        stage.serve("deployments", "web", 3, "a")
+        first, *others = stage.pods("web")
+        annotate(stage, first, BY_DEVICE | {DELETION_COST: "7"})
+        for pod in others:
+            annotate(stage, pod, BY_DEVICE)
+        eventually("the costs", lambda: costs(stage, "web") == ["7", "-1", "-1"])
+        stage.until_later_turn()
+    written = [
+        path.split("/")[6] for _, method, path, _ in proxy.log if method == "PATCH" and "/pods/" in path
+    ]
+    assert sorted(name for name in written if not name.startswith("turn-")) == [
+        pod["metadata"]["name"] for pod in others
+    ]
+
+    # The operator's view may be from before somebody set a cost.
+    path, late = stage.path("pod", first["metadata"]["name"], "status"), parse_pod(first)
+    with pytest.raises(ApiError):
+        stage.cluster.request("PATCH", path, deletion_costs._patch(late, -1), content_type=JSON_PATCH)
+    assert costs(stage, "web")[0] == "7"
