@@ -23,6 +23,7 @@ from sharing_affinity.engine import (
     NotServed,
     Placed,
     PodKey,
+    Unplaced,
 )
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
@@ -58,6 +59,8 @@ def run(simulation: Simulation) -> Simulation:
         # Equal pods share an answer, which may name a claim of another pod.
         if isinstance(decisions.get(key), NotServed | None):
             decisions[key] = engine.decide(key, EPOCH, _no_uuid)
+    for rollout in simulation.rollouts:
+        _name_remedies(simulation, rollout.starting)
     if simulation.reload and any(rollout.has_chance for rollout in simulation.rollouts):
         _try_luck(simulation, simulation.reload())
     return simulation
@@ -69,6 +72,16 @@ def play(simulation: Simulation) -> None:
     settle(simulation)
     while rollout_steps.roll(simulation) or repacking.play(simulation, settle) or engine.stop_keeping():
         settle(simulation)
+
+
+def _name_remedies(simulation: Simulation, pods: Iterable[PodKey]) -> None:
+    """Give the pending pods of a stopped rollout the message that they would get in a cluster."""
+    engine, decisions = simulation.engine, simulation.decisions
+    refused = {key: decision for key in pods if isinstance(decision := decisions.get(key), Unplaced)}
+    if refused:
+        answer = final_answer(lambda: engine.explain(min(refused), simulation.now), engine.extract)
+        if isinstance(answer, Unplaced) and answer.stall is not None:
+            decisions |= {key: replace(decision, stall=answer.stall) for key, decision in refused.items()}
 
 
 def _try_luck(simulation: Simulation, again: Simulation) -> None:

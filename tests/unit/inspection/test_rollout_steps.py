@@ -114,3 +114,17 @@ def test_a_stopped_daemon_set_continues_without_its_surge(cli):
     dump.objects.append(stored("DaemonSet", "w", "b", annotations=generation))
     assert dump.apply(updateStrategy=rolling(1, 0)) == "stops"
     assert (dump.apply(updateStrategy=rolling(0, 1)), dump.left) == ("", [])
+
+
+def test_the_pods_of_a_stopped_rollout_are_told_a_remedy_that_ends_it(cli):
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 4).run("n2/a", 4)
+    manifest = workload("Deployment", "w", "b", replicas=8)
+    _, out, _ = cli.run("simulate", "-o", "json", "-f", dump.file(manifest))
+    assert "set maxUnavailable to 7, or use the strategy Recreate" in out
+    assert dump.apply(strategy=rolling(0, 7)) == ""
+
+
+def test_recreate_keeps_the_device_from_a_waiting_pod(cli):
+    dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
+    dump.objects += [o.claim("waiter", "W"), o.pod("waiter", created="2020-01-01T00:00:00Z")]
+    assert dump.apply(strategy={"type": "Recreate"}) == ""

@@ -145,7 +145,13 @@ class ClusterState:
             options, self.pools, self.ledger, self._pods, self.freed, self.notices, self.workloads
         )
         self.kept = KeptDevices(
-            options, self.ledger, self.claims, self._pods, self.workload_objects, self.plans.by_device
+            options,
+            self.pools,
+            self.ledger,
+            self.claims,
+            self._pods,
+            self.workload_objects,
+            self.plans.by_device,
         )
         self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []

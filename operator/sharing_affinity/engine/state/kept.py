@@ -22,10 +22,11 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.services import service_of
-from sharing_affinity.engine.types import Options
+from sharing_affinity.engine.types import Options, PoolId
 from sharing_affinity.engine.workloads.objects import WorkloadObjects, revision_of
 from sharing_affinity.engine.workloads.reader import RECENT
 from sharing_affinity.locks import DeviceId, Hold, Ledger
+from sharing_affinity.pools import Pool
 
 KEPT_FOR: Final = 30.0
 RECHECK: Final = 1.0
@@ -47,6 +48,7 @@ class KeptDevices:
     def __init__(
         self,
         options: Options,
+        pools: Mapping[PoolId, Pool],
         ledger: Ledger,
         claims: Mapping[ClaimKey, Claim],
         pods: PodTracker,
@@ -54,7 +56,7 @@ class KeptDevices:
         closed: Container[DeviceId],
     ) -> None:
         self._options, self.ledger, self._claims, self._pods = options, ledger, claims, pods
-        self._objects, self.closed = objects, closed
+        self._pools, self._objects, self.closed = pools, objects, closed
         self.by_device: dict[DeviceId, dict[str, Share]] = {}
         """By the UID of the claim."""
         self.workloads: set[Ref] = set()
@@ -88,10 +90,10 @@ class KeptDevices:
         if not (pod.claims and pod.node_name) or (workload := service_of(pod)) is None:
             return
         for claim in claims:
-            if claim.record is None or any(one.key != pod.key for one in self._pods.live_pods(claim)):
+            if any(one.key != pod.key for one in self._pods.live_pods(claim)):
                 continue
             held = self.ledger.holds_of(claim.meta.uid)
-            for device in {device for device, _ in held if device not in self.closed}:
+            for device in {device for device, _ in held if self._may_keep(device)}:
                 shares = self.by_device.setdefault(device, {})
                 if (known := shares.get(claim.meta.uid)) is not None:
                     shares[claim.meta.uid] = known._replace(until=until)
@@ -100,6 +102,11 @@ class KeptDevices:
                 shares[claim.meta.uid] = Share(workload, pod.priority, pod.node_name, holds, now, until)
                 self._objects.controller(workload, now)  # so that it is read when the device is free
                 self._separate(workload)
+
+    def _may_keep(self, device: DeviceId) -> bool:
+        return (
+            (pool := self._pools.get(device[:2])) is not None and pool.affinity and device not in self.closed
+        )
 
     def _separate(self, workload: Ref) -> None:
         """Its waiting pods no longer share an answer with equal pods of other workloads."""
