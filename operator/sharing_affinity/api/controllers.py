@@ -55,6 +55,7 @@ class Controller:
     """Whether it replaces old pods by itself, a few at a time."""
     partition: int = 0
     """A StatefulSet leaves the pods below this ordinal as they are."""
+    paused: bool = False
 
 
 def controller_of(pod: Pod) -> Ref | None:
@@ -94,6 +95,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         min_available=replicas - rolling_bounds(strategy, replicas)[1] if rolls else None,
         rolls=rolls or (kind in ("StatefulSet", "DaemonSet") and update.text("type") != "OnDelete"),
         partition=partition,
+        paused=spec.flag("paused"),
     )
 
 

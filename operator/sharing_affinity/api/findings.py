@@ -344,6 +344,11 @@ class Cause(Enum):
         "{remedies}",
         Actor.OWNER,
     )
+    PAUSED_ROLLOUT = (
+        "the rollout of Deployment {name} is paused, and no new pod fits beside its old pods",
+        "run 'kubectl rollout resume deployment/{name}'",
+        Actor.OWNER,
+    )
     ROOM_KEPT = (
         "the pod replaces one that was moved, and the operator keeps room for it",
         "wait until the old pod has ended",

@@ -17,8 +17,8 @@ from sharing_affinity.manifests import claim_templates
 from sharing_affinity.manifests.inventory import EPOCH
 
 _BY_DEVICE: Final = (
-    'to remove them device by device, add the annotation sharingaffinity.dev/delete-by-device: "true" to the '
-    "pod template, and apply that change first"
+    "to remove them device by device, first give the running pods the annotation "
+    'sharingaffinity.dev/delete-by-device: "true", for example with kubectl annotate'
 )
 
 

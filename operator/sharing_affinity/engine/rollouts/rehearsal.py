@@ -60,6 +60,14 @@ class Rehearsal:
         known = filter(None, map(self._state.nodes.get, dict.fromkeys(nodes)))
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
+    def has_room(self, nodes: Iterable[Node], pods: int) -> bool:
+        """Whether so many new pods fit on these nodes, devices aside."""
+        for node in nodes:
+            while self.arrived < pods and (attempt := self._attempt(self._next(node))) and attempt.fits(node):
+                self._world.count(attempt.pod, node.name)
+                self.arrived += 1
+        return self.arrived >= pods
+
     def clean(self, node: Node, *, of_pods: bool) -> None:
         """Free the devices of a node that new pods could use. ``of_pods``: also take its pods away."""
         state = self._state

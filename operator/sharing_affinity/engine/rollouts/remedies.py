@@ -31,6 +31,7 @@ class Standstill(NamedTuple):
     """The new pods that still need devices, also those that do not exist yet."""
     unavailable: int | None
     """The pods that the strategy lets be missing, if that is known."""
+    paused: bool
 
 
 class Remedies:
@@ -76,7 +77,7 @@ class Remedies:
                 found.append(f"set maxUnavailable to {max(needed, rollout.unavailable + 1)}")
             found.append("use the strategy Recreate")
         if (rollout.unavailable is not None or unplaced) and (devices := self._devices_for(lacking)):
-            found.append(f"add {devices} clean device(s)")
+            found.append(devices)
         return found
 
     def _in_order(self, rehearsal: Rehearsal) -> list[Pod]:
@@ -101,9 +102,12 @@ class Remedies:
 
         return sorted(old, key=turn)
 
-    def _devices_for(self, pods: int) -> int:
-        """The clean devices for so many new pods, on nodes like one that they can use. 0: none helps."""
-        for node in self._models():
+    def _devices_for(self, pods: int) -> str:
+        """The clean devices for so many new pods, on nodes like one that they can use. Empty: none helps."""
+        models = self._models()
+        with self._rehearsal() as rehearsal:
+            has_room = rehearsal.has_room(models, pods)
+        for node in models[:3]:
             used: set[DeviceId] = set()
             counts = [0]
             with self._rehearsal() as rehearsal:
@@ -113,8 +117,9 @@ class Remedies:
                     counts.append(len(used))
             if used:
                 nodes, rest = divmod(pods, len(counts) - 1)
-                return nodes * counts[-1] + counts[rest]
-        return 0
+                where = "" if has_room else f" on {nodes + bool(rest)} new node(s)"
+                return f"add {nodes * counts[-1] + counts[rest]} clean device(s){where}"
+        return ""
 
     def _models(self) -> list[Node]:
         waiter = self._rollout.waiters[0]
@@ -123,7 +128,7 @@ class Remedies:
             matching = set[str]().union(*choose(self._state, self._placer.reader, pod_claims).matching)
             names = [*filter(matching.__contains__, names), *sorted(matching)]
         with self._rehearsal() as rehearsal:
-            return rehearsal.may_use(names)[:3]
+            return rehearsal.may_use(names)
 
     # --- DaemonSets ---
 

@@ -111,6 +111,8 @@ class Stalls:
     def _finding(self, workload: Ref, rollout: Standstill, now: float) -> Finding | None:
         with suppress(Abort, NodeError):
             if remedies := Remedies(self._state, self._placer, rollout, now).find():
+                if rollout.paused:
+                    return Cause.PAUSED_ROLLOUT(name=workload.name)
                 return Cause.STALLED(kind=workload.kind, name=workload.name, remedies=", or ".join(remedies))
         return None
 
@@ -124,7 +126,7 @@ class Stalls:
         """Raises `NotReady` until the controllers were read ``since``."""
         pods, top = self._objects.pods_of(workload), self._read(workload, since)
         live = [pod for pod in pods if not pod.meta.deleting]
-        if not live or (top is not None and not (top.rolls and top.replicas)):
+        if not live or (top is not None and not ((top.rolls or top.paused) and top.replicas)):
             return None
         current = self._current(live, top, since)
         new = [pod for pod in live if revision_of(pod) == current]
@@ -142,7 +144,7 @@ class Stalls:
         if not (waiters and old and missing > 0) or any(map(self._state.plans.evicts_for, waiters)):
             return None
         ending = [pod for pod in pods if pod.meta.deleting]
-        return Standstill(workload.kind, waiters, old, ending, missing, unavailable)
+        return Standstill(workload.kind, waiters, old, ending, missing, unavailable, bool(top and top.paused))
 
     def _current(self, live: list[Pod], top: Controller | None, since: float) -> Hashable:
         """The revision to which the workload rolls. Without its objects, that of the youngest waiting pod."""

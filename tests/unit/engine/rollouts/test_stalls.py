@@ -58,11 +58,20 @@ def test_only_devices_help_if_another_workload_keeps_the_lock():
 
 @pytest.mark.parametrize(
     "spec",
-    [{"strategy": rolling(1, 1)}, {"paused": True}, {"strategy": {"type": "Recreate"}}],
-    ids=["the controller goes on", "paused", "Recreate"],
+    [{"strategy": rolling(1, 1)}, {"strategy": {"type": "Recreate"}}],
+    ids=["the controller goes on", "Recreate"],
 )
 def test_a_rollout_that_has_not_stopped_for_devices_is_not_told(spec):
     assert remedies(full(**spec)) is None
+
+
+def test_a_clean_device_is_no_remedy_on_a_node_without_cpu():
+    world = Rolling(*nodes("n1", devices=("eth1", "eth2")))
+    world.declare("Deployment", replicas=1, strategy=rolling(1, 0))
+    half = o.cpu(f"{int(world.objects['Node', '', 'n1']['status']['allocatable']['cpu']) * 600}m")
+    assert world.replica("web-0", "a", **half)
+    world.replica("web-new", "b", **half)
+    assert remedies(world) == ["set maxUnavailable to 1", RECREATE, "add 1 clean device(s) on 1 new node(s)"]
 
 
 def test_room_that_an_ending_pod_frees_is_awaited():
@@ -82,6 +91,9 @@ def test_the_message_ends_with_its_cause():
     world = full(each=3)
     assert remedies(world)
     world.declare("Deployment", replicas=3, paused=True)
+    world.wait(24)
+    assert remedies(world) == ["run 'kubectl rollout resume deployment/web'"]
+    world.declare("Deployment", replicas=3, strategy={"type": "Recreate"})
     world.wait(24)
     assert "rollout" not in world.answers["web-new"].message
 
