@@ -28,7 +28,6 @@ from sharing_affinity.engine.preemption.outcome import Outcome, carried_out, dev
 from sharing_affinity.engine.preemption.repacker import Repacker, Survey
 from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.services import service_of
-from sharing_affinity.engine.workloads.objects import revision_of
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
@@ -176,7 +175,7 @@ class Planner:
         costs = {
             d: (*self._cost([d]), *_wait(found))
             for d, found in held.items()
-            if not (self._rests(d, False) or any(map(self._is_predecessor, found)))
+            if not (self._rests(d, False) or any(map(self._outlasts_rollout, found)))
         }
         if not costs or min(costs.values()) >= bound or not self._needs_help(node):
             return None
@@ -193,11 +192,12 @@ class Planner:
                 break  # otherwise the holders of a further device may have the room that the pod lacks
         return best
 
-    def _is_predecessor(self, holder: Holder) -> bool:
-        """An old pod of the waiter's own rollout ends after the waiter runs, so closing would be in vain."""
-        waiter = self._attempt.pod
-        own = (pod for pod in holder.pods if service_of(pod) == service_of(waiter) is not None)
-        return any(revision_of(pod) != revision_of(waiter) and not pod.meta.deleting for pod in own)
+    def _outlasts_rollout(self, holder: Holder) -> bool:
+        """Closing is in vain for a rollout: its old pods wait for it, and other services do not end."""
+        workload = service_of(self._attempt.pod)
+        if workload is None or not self._state.workload_objects.has_revisions(workload):
+            return False
+        return any(service_of(pod) is not None and not pod.meta.deleting for pod in holder.pods)
 
     # --- repacking ---
 

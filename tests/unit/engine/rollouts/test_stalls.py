@@ -38,6 +38,16 @@ def test_the_message_names_the_workload_and_gives_no_other_advice():
     assert not world.closed()
 
 
+@pytest.mark.parametrize(("owner", "closed"), [("Job/other", {"eth1": "web-new"}), ("ReplicaSet/other", {})])
+def test_it_closes_only_a_device_whose_holders_end_by_themselves(owner, closed):
+    world = Rolling(*nodes("n1", "n2"), mode="close")
+    world.declare("Deployment", replicas=1)
+    world.fill("a", n1=1)
+    assert world.start("other", "c", owner=owner)
+    world.replica("web-new", "b")
+    assert world.closed() == closed
+
+
 def test_without_costs_the_numbers_hold_for_the_worst_order():
     assert remedies(full(4)) == ["set maxUnavailable to 13", RECREATE, "add 3 clean device(s)"]
 
