@@ -104,6 +104,22 @@ def stalled(simulation: Simulation) -> Iterator[str]:
     """Warn of the rollouts that could not end."""
     for rollout in simulation.rollouts:
         yield rollout.plan.workload.describe("", _why_stalled(rollout))
+    for rollout in simulation.applied:
+        if rollout.is_over and (rival := _rival(simulation, rollout)):
+            why = f"the rollout can stop, because pod {rival} has closed one of its devices, and may get it"
+            yield rollout.plan.workload.describe("", why)
+
+
+def _rival(simulation: Simulation, rollout: Rollout) -> str:
+    """A pod that waits for a device which a change of the setting empties. It races with the new pods."""
+    made = [simulation.every_pod[key] for key in rollout.made]
+    gone = [*rollout.plan.old, *rollout.plan.surplus]
+    old, new = ({entry.template for pod in pods for entry in pod.claims} for pods in (gone, made))
+    if not rollout.plan.replaces or old == new or not (plans := simulation.engine.plans()):
+        return ""
+    placed = (one for key in rollout.made if isinstance(one := simulation.decisions.get(key), Placed))
+    used = {(r.driver, r.pool, r.device) for one in placed for w in one.writes for r in w.record.results}
+    return next(("/".join(plan.pod) for plan in plans if used.intersection(plan.devices)), "")
 
 
 def _why_stalled(rollout: Rollout) -> str:

@@ -128,3 +128,11 @@ def test_recreate_keeps_the_device_from_a_waiting_pod(cli):
     dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
     dump.objects += [o.claim("waiter", "W"), o.pod("waiter", created="2020-01-01T00:00:00Z")]
     assert dump.apply(strategy={"type": "Recreate"}) == ""
+
+
+def test_a_pod_that_closes_a_device_races_with_the_new_pods(cli):
+    dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
+    dump.objects += [o.claim("waiter", "W"), o.pod("waiter", created="2099-01-01T00:00:00Z")]
+    manifest = workload("Deployment", "w", "b", replicas=2, strategy={"type": "Recreate"})
+    assert "the rollout" not in cli.run("simulate", "-f", dump.file(manifest))[2]
+    assert "the rollout" in cli.run("simulate", "--lock-preemption=close", "-f", dump.file(manifest))[2]

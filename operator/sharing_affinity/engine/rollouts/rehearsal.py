@@ -16,8 +16,10 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Relocation
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.moves import Move, Mover
+from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
+from sharing_affinity.locks import DeviceId
 
 
 class Rehearsal:
@@ -28,6 +30,7 @@ class Rehearsal:
         self._relocation = Relocation(state, placer, world, state.soon(now))
         self._claims = state.open_claims(waiter)
         self._left: set[PodKey] = set()
+        self._cleaned: set[DeviceId] = set()
         self.arrived = 0
         self.shares_claim = any(not claim.owner_pod for claim in self._claims)
         """Whether all new pods use one claim. Then the first one settles it."""
@@ -75,13 +78,23 @@ class Rehearsal:
             return
         problem = affinity_problem(state, self._placer.reader, attempt.pod_claims, node, attempt.now)
         for device in matching_devices(problem):
+            self._cleaned.add(device)
             for hold in state.ledger.occupancy(device).holds:
                 self._world.hold(hold.uid, ())
         for pod in tuple(state.usage.load(node.name).pods.values()) if of_pods else ():
             self._world.count(pod, "")
 
     def _attempt(self, mover: Mover) -> Attempt | None:
-        return self._relocation.attempt(mover, lambda _: False)
+        return self._relocation.attempt(mover, self._is_lost)
+
+    def _is_lost(self, device: DeviceId) -> bool:
+        """A device that is closed for another pod goes to that pod once it is empty."""
+        plan = self._state.plans.by_device.get(device)
+        if plan is None or device in self._cleaned or self._state.ledger.occupancy(device).holds:
+            return False
+        return service_of(plan.waiter) != service_of(self._waiter) and not self._state.plans.yields(
+            plan, self._waiter
+        )
 
     def _next(self, node: Node | None) -> Mover:
         pod, suffix = self._waiter, f"/{self.arrived}"

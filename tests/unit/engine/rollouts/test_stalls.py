@@ -48,6 +48,13 @@ def test_it_closes_only_a_device_whose_holders_end_by_themselves(owner, closed):
     assert world.closed() == closed
 
 
+def test_a_device_that_is_closed_for_another_pod_is_not_counted_on():
+    world = full(2, mode="close")
+    world.start("waiter", "w")
+    assert world.closed() == {"eth1": "waiter"}
+    assert remedies(world) == ["add 2 clean device(s)"]
+
+
 def test_without_costs_the_numbers_hold_for_the_worst_order():
     assert remedies(full(4)) == ["set maxUnavailable to 13", RECREATE, "add 3 clean device(s)"]
 
