@@ -8,14 +8,14 @@ import os
 import pytest
 from harness.priorities import cluster_with_priorities
 from harness.real_controllers.batch import play
+from harness.real_controllers.steps import seeds_in
 
 pytestmark = pytest.mark.integration
 
 
 def test_some_histories():
     if chosen := os.environ.get("HISTORY_SEEDS"):
-        spans = [part.split("-") for part in chosen.split(",")]
-        seeds = sorted({seed for span in spans for seed in range(int(span[0]), int(span[-1]) + 1)})
+        seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
         assert judged(range(40), at_once=20).served >= 5

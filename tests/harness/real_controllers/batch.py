@@ -6,23 +6,14 @@ from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 
-from harness.background import in_background
-from harness.real_controllers.clock import Clock
 from harness.real_controllers.judge import breaches
-from harness.real_controllers.kubelets import SlowKubelets
-from harness.real_controllers.moves import first_moves, moves_of, plans_of
+from harness.real_controllers.lanes import side_by_side
+from harness.real_controllers.moves import first_moves, moves_of
 from harness.real_controllers.operator import Operator
 from harness.real_controllers.player import Player, namespace_of
-from harness.real_controllers.record import Record, node_of, runs
+from harness.real_controllers.record import node_of, runs
 from harness.real_controllers.steps import draw
 from harness.real_controllers.timeline import timeline
-from harness.week.feed import follow
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
-
-PATIENCE = 400
-"""Beats after the last step or move in which a pod may still start. They outlast all deadlines of a plan."""
-_WATCHED = {"Pod": "/api/v1/pods", "ResourceClaim": "/apis/resource.k8s.io/v1/resourceclaims"}
 
 
 @dataclass
@@ -45,55 +36,16 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
     """Print each history that fails, or with ``verbose`` each one. Returns the `Outcome`."""
     outcome = Outcome()
     with Operator(kubeconfig) as operator:
-        asyncio.run(_play(cluster, operator, iter(seeds), at_once, partial(_report, outcome, verbose)))
+        report = partial(_report, outcome, verbose, operator.faults)
+        # Only 8 plans repack at a time, so the lanes begin apart.
+        asyncio.run(
+            side_by_side(cluster, operator, map(draw, seeds), Player, report, at_once=at_once, apart=3)
+        )
     outcome.faults += operator.faults
     return outcome
 
 
-async def _play(cluster, operator, seeds, at_once, report):
-    async with Client(Login(str(cluster.kubeconfig))) as client:
-        clock, kubelets, records = Clock(client, operator), SlowKubelets(client), {}
-
-        def see(kind, changes):
-            for body, there in changes:
-                body["metadata"].pop("managedFields", None)
-                if record := records.get(body["metadata"]["namespace"]):
-                    record.see(kind, body, there)
-                if kind == "Pod":
-                    kubelets.see(body, there)
-
-        async def lane(number):
-            await clock.wait(1 + 3 * number)  # only 8 plans repack at a time
-            for history in map(draw, seeds):
-                record = records[namespace_of(history.seed)] = Record(clock.beats)
-                player = Player(history, record, cluster, client, clock, kubelets, operator)
-                await player.play()
-                await _until_decided(record, clock)
-                del records[namespace_of(history.seed)]
-                await player.read_events()
-                report(history, record, operator.faults)
-                await player.clear()
-
-        watches = [follow(client, path, partial(see, kind)) for kind, path in _WATCHED.items()]
-        async with (
-            in_background(*watches, clock.run(), kubelets.raise_errors()),
-            asyncio.TaskGroup() as lanes,
-        ):
-            for number in range(at_once):
-                lanes.create_task(lane(number))
-
-
-async def _until_decided(record, clock):
-    """Wait until all plans have ended, and no promise waits for a pod."""
-    steps_ended = clock.beats[-1]
-    while record.shifted(max([steps_ended, *(move.version for move in moves_of(record))]), PATIENCE) == inf:
-        planning = any(plan.ended == inf for plan in plans_of(record))
-        if not planning and not any(one.may_heal and not one.excuse for _, one in breaches(record)):
-            return
-        await clock.wait(4)
-
-
-def _report(outcome, verbose, history, record, operator_faults):
+def _report(outcome, verbose, operator_faults, history, record):
     moves, faults = [move for move in moves_of(record) if move.plan], []
     outcome.moves += len(moves)
     outcome.served += sum(_has_served(record, move.plan) for move in first_moves(moves))

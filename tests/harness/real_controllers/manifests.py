@@ -1,6 +1,7 @@
 """The objects of a history's workloads."""
 
 from harness import apps
+from harness.real_controllers.steps import BY_DEVICE
 
 HISTORY = "example.com/history"
 STARTS, ENDS = "example.com/starts", "example.com/ends"
@@ -20,6 +21,8 @@ def workload(name, app, namespace, image, claim_template):
     }
     made = apps.workload(app.kind, name, claim_template, pod, **app.spec)
     made["spec"]["template"]["metadata"]["annotations"] = {STARTS: str(app.starts), ENDS: str(app.ends)}
+    if app.by_device:
+        made["spec"]["template"]["metadata"]["annotations"][BY_DEVICE] = "true"
     if app.kind in SIZE:
         made["spec"][SIZE[app.kind]] = app.replicas
     if app.kind == "Job":

@@ -5,21 +5,25 @@ import asyncio
 from harness.operator import Process, eventually
 from harness.real_controllers.judge import complaints_about_log
 
-FLAGS = (
-    "--repack=true", "--log-level=info", "--kube-api-qps=500",
+SHIPPED = (
+    "--log-level=info", "--kube-api-qps=500", "--fence-settle=0",
     # A busy machine could lose the Lease.
     "--no-leader-elect",
+)  # fmt: skip
+"""Flags that leave placement as it is shipped."""
+FLAGS = (
+    *SHIPPED, "--repack=true",
     # Replicas spread over all devices, and one namespace can have several plans.
     "--clean-reserve=0", "--spread-devices=0", "--closed-share=1",
-    "--fence-settle=0", "--cool-down=2", "--exclusion=2",
+    "--cool-down=2", "--exclusion=2",
     "--close-after=3", "--reopen-after=20", "--eviction-deadline=15",
 )  # fmt: skip
 
 
 class Operator:
-    def __init__(self, kubeconfig):
+    def __init__(self, kubeconfig, flags=FLAGS):
         self.faults = []
-        self._kubeconfig, self._lock = kubeconfig, asyncio.Lock()
+        self._kubeconfig, self._flags, self._lock = kubeconfig, flags, asyncio.Lock()
 
     def __enter__(self):
         self._start()
@@ -45,7 +49,7 @@ class Operator:
         return self._process.process.poll() is not None
 
     def _start(self):
-        self._process = Process(self._kubeconfig, *FLAGS)
+        self._process = Process(self._kubeconfig, *self._flags)
         eventually("the operator to allocate", lambda: self._process.said('"event": "allocating"'))
 
     def _end(self, kill):

@@ -14,6 +14,7 @@ from e2e.api import STRATEGIC_PATCH
 from harness import apps
 from harness.operator import MERGE, Site
 from harness.real_controllers import manifests
+from harness.real_controllers.judge import breaches
 from harness.real_controllers.moves import moves_of, plans_of
 from harness.real_controllers.record import (
     Input,
@@ -32,6 +33,8 @@ from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.evictions import eviction
 
 SKIPPED = "skipped"
+PATIENCE = 400
+"""Beats after the last step or move in which a pod may still start. They outlast all deadlines of a plan."""
 _LINGER = 60
 """Beats that a step waits at most for its moment. No promise depends on that."""
 
@@ -56,6 +59,17 @@ class Player:
             move = await self._moment(step)
             for target in self._targets(step.target, move):
                 await self._do(replace(step, target=target))
+
+    async def until_decided(self):
+        """Wait until all plans have ended, and no promise waits for a pod."""
+        record, steps_ended = self._record, self._clock.beats[-1]
+        while (
+            record.shifted(max([steps_ended, *(move.version for move in moves_of(record))]), PATIENCE) == inf
+        ):
+            planning = any(plan.ended == inf for plan in plans_of(record))
+            if not planning and not any(one.may_heal and not one.excuse for _, one in breaches(record)):
+                return
+            await self._clock.wait(4)
 
     async def read_events(self):
         for event in await asyncio.to_thread(self._nics.events):

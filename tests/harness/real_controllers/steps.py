@@ -11,6 +11,7 @@ SMALL, LARGE = "100m", "5"
 NODE_CPU = "8"
 BROKEN = "broken"
 """Pods whose image begins with this word never become ready."""
+BY_DEVICE = "sharingaffinity.dev/delete-by-device"
 VICTIM, WAITER, HOME, OTHERS = "<victim>", "<waiter>", "<home>", "<other nodes>"
 """Targets that the last move decides."""
 
@@ -28,6 +29,7 @@ class App:
     ends: float
     """Seconds that a pod takes to start and to end."""
     spec: dict = field(default_factory=dict)
+    by_device: bool = False
 
 
 @dataclass(frozen=True)
@@ -69,6 +71,15 @@ _IN_MOVE = dict.fromkeys(_CHANGES, 1) | {
     "forbid": 1,
     "restart": 2,
 }
+
+
+def seeds_in(text):
+    """Read a list such as ``7,20-29``. Other words stay as they are."""
+    seeds = []
+    for part in text.split(","):
+        ends = part.split("-")
+        seeds += range(int(ends[0]), int(ends[-1]) + 1) if ends[0].isdigit() else [part]
+    return list(dict.fromkeys(seeds))
 
 
 def draw(seed):

@@ -1,0 +1,50 @@
+"""Runs histories side by side on one control plane, with one clock and one set of kubelets."""
+
+import asyncio
+from functools import partial
+
+from harness.background import in_background
+from harness.real_controllers.clock import Clock
+from harness.real_controllers.kubelets import SlowKubelets
+from harness.real_controllers.player import namespace_of
+from harness.real_controllers.record import Record
+from harness.week.feed import follow
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.login import Login
+
+_WATCHED = {"Pod": "/api/v1/pods", "ResourceClaim": "/apis/resource.k8s.io/v1/resourceclaims"}
+
+
+async def side_by_side(cluster, operator, histories, make_player, report, *, at_once, apart):
+    """Play each history, and call ``report`` with it and its record. Lanes begin ``apart`` beats apart."""
+    histories = iter(histories)
+    async with Client(Login(str(cluster.kubeconfig))) as client:
+        clock, kubelets, records = Clock(client, operator), SlowKubelets(client), {}
+
+        def see(kind, changes):
+            for body, there in changes:
+                body["metadata"].pop("managedFields", None)
+                if record := records.get(body["metadata"]["namespace"]):
+                    record.see(kind, body, there)
+                if kind == "Pod":
+                    kubelets.see(body, there)
+
+        async def lane(number):
+            await clock.wait(1 + apart * number)
+            for history in histories:
+                record = records[namespace_of(history.seed)] = Record(clock.beats)
+                player = make_player(history, record, cluster, client, clock, kubelets, operator)
+                await player.play()
+                await player.until_decided()
+                del records[namespace_of(history.seed)]
+                await player.read_events()
+                report(history, record)
+                await player.clear()
+
+        watches = [follow(client, path, partial(see, kind)) for kind, path in _WATCHED.items()]
+        async with (
+            in_background(*watches, clock.run(), kubelets.raise_errors()),
+            asyncio.TaskGroup() as lanes,
+        ):
+            for number in range(at_once):
+                lanes.create_task(lane(number))
