@@ -1,10 +1,10 @@
-"""The promises of repacking. Each is a function in `PROMISES`, which yields its breaches in a record."""
+"""The promises of the histories. Each is a function in `PROMISES`, which yields its breaches in a record."""
 
 from datetime import datetime
 from math import inf
 from typing import NamedTuple
 
-from harness.real_controllers import excuses
+from harness.real_controllers import excuses, progress
 from harness.real_controllers.moves import first_moves, is_evicted, moves_of
 from harness.real_controllers.record import (
     app_of,
@@ -105,6 +105,13 @@ def nothing_moves_for_room_that_is_coming(record, moves):
                 yield Breach(f"{_victim(move)} moved for {name_of(waiter)}, although {why} room")
 
 
+def rollouts_finish_or_say_why(record, _):
+    for kind in ("Deployment", "StatefulSet", "DaemonSet"):
+        for workload in record.before(kind):
+            if progress.has_rolled(record, workload) and (flaw := _unexplained(record, workload)):
+                yield Breach(f"the rollout of {name_of(workload)} {flaw}", may_heal=True)
+
+
 PROMISES = (
     keys_never_mix,
     evictions_have_plans,
@@ -112,6 +119,7 @@ PROMISES = (
     moved_replicas_run_again,
     evictions_serve_a_pod,
     nothing_moves_for_room_that_is_coming,
+    rollouts_finish_or_say_why,
 )
 
 
@@ -142,6 +150,24 @@ def _flaw(record, move, version):
     return f"had {' and '.join(flaws)}" if flaws else ""
 
 
+def _unexplained(record, workload):
+    """Say what the owner of an unfinished rollout has not learned from the operator."""
+    app = name_of(workload)
+    if progress.is_complete(record, app) or progress.is_held_by_its_owner(record, workload):
+        return ""
+    if progress.is_moving(record, app):
+        return "still starts or ends pods"
+    pending = progress.pending_pods(record, app)
+    messages = list(filter(None, map(progress.refusal_of, pending)))
+    if not messages:
+        return "has not finished, and no pending pod has the operator's condition"
+    new = [pod for pod in pending if not progress.is_old(pod, workload)]
+    blocked = any(progress.old_pods_are_in_the_way(record, pod, workload) for pod in new)
+    if blocked and not any(progress.names_rollout(message, workload) for message in messages):
+        return f"waits for its own old pods, but the condition says: {messages[0]}"
+    return ""
+
+
 def _replacements(record, move):
     """Return the later pods of the victim's controller. A StatefulSet keeps the name."""
     victim = move.victim
@@ -160,10 +186,6 @@ def _takers(record, move):
             yield version, life[0].body
 
 
-def _open_nodes(record, version):
-    return {name_of(node) for node in record.before("Node", version) if not node["spec"].get("unschedulable")}
-
-
 def _rolls_in_place(record, waiter, version):
     """Tell whether the waiter's Deployment has room for all its replicas, and may end an old one first."""
     app = app_of(waiter)
@@ -174,7 +196,7 @@ def _rolls_in_place(record, waiter, version):
     spare = rolling["maxUnavailable"]
     if isinstance(spare, str):
         spare = spec["replicas"] * int(spare.rstrip("%")) // 100
-    nodes, needs = _open_nodes(record, version), (record.subnet(waiter), cpu_of(waiter))
+    nodes, needs = record.open_nodes(version), (record.subnet(waiter), cpu_of(waiter))
     bound = list(filter(node_of, record.pods(app, version)))
     alike = all(node_of(pod) in nodes and (record.subnet(pod), cpu_of(pod)) == needs for pod in bound)
     stuck = image_of(waiter).startswith(BROKEN) or any(runs(p) and not condition(p, "Ready") for p in bound)
@@ -190,4 +212,4 @@ def _has_ending_node(record, waiter, version):
         return False
     ending = {node_of(pod) for pod in pods if ends(pod) and runs(pod)}
     kept = {node_of(pod) for pod in pods if not ends(pod) or is_evicted(pod)}
-    return bool((ending - kept) & _open_nodes(record, version))
+    return bool((ending - kept) & record.open_nodes(version))

@@ -32,10 +32,13 @@ class Input:
 
 
 class Record:
-    """``beats`` has the resourceVersion of each beat. ``drained``: the pods that a drain has evicted."""
+    """``beats`` has the resourceVersion of each beat. ``drained``: the pods that a drain has evicted.
+
+    ``trials`` has the changes that `rollouts.judge` looks at.
+    """
 
     def __init__(self, beats):
-        self.beats, self.inputs, self.drained = beats, [], set()
+        self.beats, self.inputs, self.drained, self.trials = beats, [], set(), []
         self._lives = defaultdict(lambda: defaultdict(list))
 
     def see(self, kind, body, there=True):
@@ -64,6 +67,9 @@ class Record:
     def workload(self, app, version=inf):
         found = (one for kind in WORKLOADS for one in self.before(kind, version))
         return next((one for one in found if name_of(one) == app), None)
+
+    def open_nodes(self, version=inf):
+        return {name_of(one) for one in self.before("Node", version) if not one["spec"].get("unschedulable")}
 
     def first(self, pod, test=bool):
         """Return the resourceVersion at which a pod first passed a test, or infinity."""

@@ -4,6 +4,7 @@ import re
 from bisect import bisect_left
 
 from harness.real_controllers.moves import PLAN, is_evicted
+from harness.real_controllers.progress import refusal_of, without_nodes
 from harness.real_controllers.record import condition, ends, name_of, node_of, revision_of, runs, uid_of
 
 _OTHER_HISTORIES = re.compile(
@@ -34,10 +35,12 @@ def _events(record):
 
 
 def _of_pod(record, life):
-    state, plan = None, ""
+    state, plan, refusal = None, "", ""
     for version, pod, there in life:
         if state != (state := _state(record, pod) if there else "gone"):
             yield version, f"{name_of(pod)}: {state}"
+        if refusal != (refusal := without_nodes(refusal_of(pod))):
+            yield version, f"{name_of(pod)}: CONDITION {refusal or 'no longer names the rollout'}"
         if plan != (plan := condition(pod, PLAN).get("message", "")):
             text = plan or "ended"
             for uid, other in record.lives("Pod").items():
