@@ -1,9 +1,10 @@
 """Seeded histories of workloads, with repacking, on a real control plane with hand-made nodes.
 
 `steps` draws a history, `manifests` has its objects, and `player` carries it out. `kubelets` stands in for
-the nodes, and `operator` for the operator's Deployment. `batch` plays histories side by side, to one `clock`.
+the nodes, and `operator` for the operator's Deployment. `lanes` runs histories side by side, to one `clock`,
+and `batch` reports on them. `rollouts` plays single rollouts with the same parts.
 
-`record` keeps what the API server has reported, and `moves` finds the plans and evictions in it. `judge` has
-the promises, `excuses` the inputs that may break one, and `timeline` prints a history. These five modules
-do no I/O, and import nothing of the product.
+`record` keeps what the API server has reported. `moves` finds the plans and evictions in it, and `progress`
+the state of a rollout. `judge` has the promises, `excuses` the inputs that may break one, and `timeline`
+prints a history. These six modules do no I/O, and import nothing of the product.
 """

@@ -1,0 +1,96 @@
+"""Draws a small cluster, its workloads, and a change of the workload `web` from a seed.
+
+The operator places all pods. Devices become part-full as in use: the workload scales down from a peak.
+"""
+
+import random
+from dataclasses import dataclass
+
+from harness.real_controllers.steps import SMALL, App, History, Step
+
+WEB, SHARER, WAITER = "web", "clients", "waiter"
+OLD, NEW, OTHER = "old", "new", "other"
+SETTING, IMAGE, UNDO = "setting", "image", "undo"
+_MOST_PODS = {"Deployment": 32, "StatefulSet": 12, "DaemonSet": 32}
+
+
+@dataclass(frozen=True)
+class Situation(History):
+    """``steps`` build the cluster. ``changes`` follow each other. A new node gets ``devices`` devices."""
+
+    devices: int = 1
+    changes: tuple = (SETTING,)
+    from_dump: bool = False
+    """Whether `simulate` reads a dump instead of the cluster."""
+    finishes: bool = False
+    """Whether each rollout has to finish by itself, without a warning."""
+    remedy: str = ""
+    """The action of a remedy that the operator has to name. If empty, the seed chooses."""
+
+
+def app(kind, replicas, subnet=OLD, by_device=False, times=(0.2, 0.5), **spec):
+    return App(kind, subnet, replicas, 1, SMALL, False, False, *times, spec, by_device)
+
+
+def rolling(surge, unavailable):
+    return {"rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}}
+
+
+def nodes(count):
+    return [Step("add_node", f"n{number}") for number in range(count)]
+
+
+def start(name, workload):
+    return [Step("start", name, workload), Step("until_settled")]
+
+
+def waiter():
+    """Start a pod with a third setting. It waits unless a device is clean."""
+    return start(WAITER, app("Deployment", 1, OTHER))
+
+
+def draw(seed):
+    pick = random.Random(f"rollout {seed}")
+    kind = pick.choices(list(_MOST_PODS), (6, 2, 2))[0]
+    count, devices, slots, spare = _cluster(pick, kind)
+    room = (count * devices - spare) * slots
+    own = count if kind == "DaemonSet" else room
+    shared = 0
+    if pick.random() < (0.5 if kind == "DaemonSet" else 0.25):
+        shared = room - own if kind == "DaemonSet" else pick.randint(1, room // 2)
+        own = room - shared
+    by_device = kind == "Deployment" and pick.random() < 0.5
+    times = pick.choice((0.2, 0.5, 1.5)), pick.choice((0.5, 1, 2))
+    web = start(WEB, app(kind, own, OLD, by_device, times, **_strategy(pick, kind)))
+    sharer = start(SHARER, app("Deployment", shared)) if shared else []
+    steps = nodes(count) + (web + sharer if kind == "DaemonSet" or pick.random() < 0.5 else sharer + web)
+    name, peak = (SHARER, shared) if kind == "DaemonSet" else (WEB, own)
+    if peak > 1 and pick.random() < 0.5:
+        steps += [Step("scale_down", name, pick.randint(1, peak // 2)), Step("until_settled")]
+    if not spare and pick.random() < 0.4:
+        steps += waiter()
+    change = SETTING if pick.random() < 0.8 else IMAGE
+    return Situation(seed, slots, tuple(steps), devices, (change,), from_dump=pick.random() < 0.5)
+
+
+def _cluster(pick, kind):
+    """Return the numbers of nodes, of devices on a node, of slots on a device, and of spare devices."""
+    spare = pick.choice((0, 0, 1, 2))
+    while True:
+        count, devices, slots = pick.randint(1, 5), pick.choice((1, 2)), pick.choice((2, 3, 4, 4, 8, 16))
+        used = count * devices - spare
+        if used >= (count if kind == "DaemonSet" else 1) and used * slots <= _MOST_PODS[kind]:
+            return count, devices, slots, spare
+
+
+def _strategy(pick, kind):
+    if kind == "Deployment":
+        others = [rolling(*bounds) for bounds in ((1, 0), (0, 1), (1, 1), ("50%", "50%"), ("100%", 0))]
+        return pick.choices(
+            ({}, {"strategy": pick.choice(others)}, {"strategy": {"type": "Recreate"}}), (5, 3, 2)
+        )[0]
+    if kind == "DaemonSet":
+        return pick.choice(({}, {"updateStrategy": rolling(1, 0)}))
+    # Many charts name the type. Then no partition is set, and a deleted old pod can return as an old one.
+    named = pick.choice(({}, {"updateStrategy": {"type": "RollingUpdate"}}))
+    return {"podManagementPolicy": pick.choice(("OrderedReady", "Parallel")), **named}
