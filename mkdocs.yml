@@ -38,6 +38,7 @@ nav:
       - Concepts: concepts.md
   - Use:
       - Use shared devices: shared-devices.md
+      - Change a setting: change-a-setting.md
       - Where pods land: placement.md
       - Important pods get a device: preemption.md
       - Full devices: density.md

@@ -19,6 +19,10 @@ from harness.transcripts import difference
 
 REGISTRY = images.OPERATOR.rpartition("/")[0]
 DAEMONSET = "manifests/driver-nic/daemonset.yaml"
+#: The pages show the standard error of these commands too.
+WARNS = ("sharing-affinity simulate", "kubectl drain")
+#: With such a line, a command ends with 1: a pod waits, or a drain gives up.
+FAILURE = re.compile(r"pod \S+: |error when evicting")
 
 
 class Reader:
@@ -30,6 +34,7 @@ class Reader:
         self.environment = {
             "PATH": f"{Path(sys.executable).parent}:{binaries}:{helm.program().parent}:{os.defpath}",
             "HOME": str(folder),
+            "PYTHONUNBUFFERED": "1",  # as in a terminal, warnings and output keep their order
             "KUBECONFIG": str(folder / "kubeconfig"),
             "REGISTRY": REGISTRY,
         }
@@ -50,15 +55,15 @@ class Reader:
     def write(self, name, text):
         """Write a file of the page with images that the nodes have."""
         text = text.replace("registry.example.com/sharing-affinity", REGISTRY)
-        app = f"image: {images.TEST}\n      args: [sleep, '86400']"
-        (self.folder / name).write_text(re.sub(r"image: registry\S+", app, text))
+        app = f"\\1image: {images.TEST}\n\\1args: [sleep, '86400']"
+        (self.folder / name).write_text(re.sub(r"( +)image: registry\S+", app, text))
 
     def problem(self, script, expected):
-        command = ["bash", "-euo", "pipefail", "-c", script]
+        command = ["bash", "-euo", "pipefail", "-c", f"{script} 2>&1" if script.startswith(WARNS) else script]
         run = subprocess.run(
             command, cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=360
         )
-        code = 1 if script.startswith("sharing-affinity explain") else 0  # the pages explain pods that wait
+        code = int(any(FAILURE.match(line) for line in expected))
         shown = f"$ {script}\n{run.stdout}{run.stderr}\n"
         if run.returncode != code:
             return f"{shown}has the exit code {run.returncode} instead of {code}"
@@ -76,4 +81,4 @@ class Reader:
 
 
 def changes(script):
-    return script.startswith(("kubectl apply", "kubectl delete"))
+    return script.startswith(("kubectl apply", "kubectl delete", "kubectl uncordon"))

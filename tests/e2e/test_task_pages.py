@@ -1,0 +1,127 @@
+"""The task pages with the mock FPGA driver: commands print what the pages say, and replicas stay ready."""
+
+import shlex
+
+import pytest
+import yaml
+from harness.history import History
+from harness.operator import STEADY_LEASE
+from harness.reader import Reader
+from harness.real_controllers.progress import is_available, refusal_of
+from harness.real_controllers.record import condition, node_of, revision_of
+from harness.transcripts import Command, Driver, File, Script, steps
+
+from e2e import images, local
+from e2e.cluster import wait_for
+from e2e.installation import AsPods
+from e2e.product import ROOT
+
+pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
+
+SETTLE = "--fence-settle=1"
+SLICES = "resourceslices,sharingaffinityslices"
+
+
+@pytest.fixture(scope="module")
+def installed(two_nodes):
+    made = AsPods(two_nodes, two_nodes.node("node-a"))
+    try:
+        two_nodes.kubectl("delete", SLICES, "--all")  # `locks` would show the devices of earlier tests
+        made.operators(*STEADY_LEASE, SETTLE)
+        yield made
+    finally:
+        made.stop()
+        two_nodes.kubectl("delete", SLICES, "--all")
+        two_nodes.kubectl("delete", "--ignore-not-found", "deviceclass", "shared-fpga.sharingaffinity.dev")
+
+
+@pytest.fixture
+def other(two_nodes, namespace):
+    """The namespace of another team."""
+    name = f"{namespace}-other"
+    two_nodes.kubectl("create", "namespace", name)
+    local.wait_usable(two_nodes, name)
+    yield name
+    two_nodes.kubectl("-n", name, "delete", "pods", "--all", timeout=120)
+    two_nodes.kubectl("delete", "namespace", name, "--wait=false")
+
+
+@pytest.fixture
+def reader(two_nodes, installed, namespace, tmp_path):
+    yield Reader(two_nodes, namespace, tmp_path)
+    two_nodes.kubectl("uncordon", "node-a", "node-b")
+    # Pods can only end while the driver runs.
+    two_nodes.kubectl("-n", namespace, "delete", "deployments", "--all", "--cascade=foreground", timeout=120)
+    two_nodes.kubectl("-n", namespace, "delete", "pods", "--all", timeout=120)
+
+
+def test_a_setting_changes_and_returns_while_another_team_waits(
+    two_nodes, installed, reader, namespace, other
+):
+    *story, removal = steps((ROOT / "docs/change-a-setting.md").read_text())
+    full = next(
+        number for number, step in enumerate(story) if isinstance(step, Command) and "locks" in step.argv
+    )
+    for step in story[: full + 1]:
+        follow(step, reader, installed)
+    start_waiter(two_nodes, other)
+
+    with History(two_nodes.kubeconfig, namespace, pods=True) as history:
+        for step in story[full + 1 :]:
+            follow(step, reader, installed)
+        wait_for("the watch to see the third rollout", lambda: len(whole_revisions(history)) == 4)
+
+    assert not history.problem
+    assert whole_revisions(history) == ["ml-v1", "ml-v2", "ml-v1", "ml-v2"]
+    assert min(map(len, available(history))) == 8 - 4
+    assert not any(condition(pod, "DisruptionTarget") for _, _, pod in history.events)
+    assert not node_of(waiter(two_nodes, other))
+    follow(removal, reader, installed)
+    wait_for("the waiter to get a device at last", lambda: is_available(waiter(two_nodes, other)))
+
+
+def follow(step, reader, installed):
+    match step:
+        case Driver((profile, *flags)):
+            installed.driver(SETTLE, "--program-seconds=1", *flags, profile=profile)
+        case File(name, text):
+            assert text == (ROOT / name).read_text()
+        case Script(text):
+            reader.check(text)
+        case Command(argv, expected):
+            reader.check(shlex.join(argv), expected)
+
+
+def start_waiter(cluster, namespace):
+    """Start a pod with a third bitstream and the default priority, and wait until it is refused."""
+    text = (ROOT / "examples/fpga-deployment.yaml").read_text().replace("ml-v1", "crypto")
+    template, deployment = yaml.safe_load_all(text)
+    spec = deployment["spec"]["template"]["spec"]
+    spec["containers"][0]["image"] = images.TEST
+    template["metadata"]["namespace"] = namespace
+    metadata = {"name": "waiter", "namespace": namespace}
+    cluster.apply(template, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+    wait_for("the waiter to be refused", lambda: refusal_of(waiter(cluster, namespace)))
+
+
+def waiter(cluster, namespace):
+    return cluster.request("GET", f"/api/v1/namespaces/{namespace}/pods/waiter")
+
+
+def available(history):
+    """Yield the available pods at the start, when there are eight, and after each change."""
+    pods = {}
+    for number, (_, kind, pod) in enumerate(list(history.events), 1):
+        pods[pod["metadata"]["uid"]] = kind != "DELETED" and is_available(pod) and pod
+        if number >= 8:
+            yield list(filter(None, pods.values()))
+
+
+def whole_revisions(history):
+    """Return the templates that all eight replicas have had, in order."""
+    found = []
+    for pods in available(history):
+        templates = {revision_of(pod)[1] for pod in pods}
+        if len(pods) == 8 and len(templates) == 1 and found[-1:] != [*templates]:
+            found += templates
+    return found
