@@ -59,6 +59,7 @@ nav:
       - Extended resources: extended-resources.md
       - Kueue: kueue.md
       - Drain a device: drain.md
+      - Upgrade nodes: upgrade-nodes.md
       - Security: security.md
       - Limitations: limitations.md
   - Drivers:

@@ -1,5 +1,6 @@
 """The task pages with the mock FPGA driver: commands print what the pages say, and replicas stay ready."""
 
+import json
 import shlex
 
 import pytest
@@ -14,12 +15,13 @@ from harness.transcripts import Command, Driver, File, Script, steps
 from e2e import images, local
 from e2e.cluster import wait_for
 from e2e.installation import AsPods
-from e2e.product import ROOT
+from e2e.product import DRIVER_NAMESPACES, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
 SETTLE = "--fence-settle=1"
 SLICES = "resourceslices,sharingaffinityslices"
+DRIVER = ("-n", DRIVER_NAMESPACES["fpga"], "daemonset/affinity-driver-fpga")
 
 
 @pytest.fixture(scope="module")
@@ -78,6 +80,19 @@ def test_a_setting_changes_and_returns_while_another_team_waits(
     assert not node_of(waiter(two_nodes, other))
     follow(removal, reader, installed)
     wait_for("the waiter to get a device at last", lambda: is_available(waiter(two_nodes, other)))
+
+
+def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
+    """The page's second driver is that of the added node."""
+    drivers = 0
+    for step in steps((ROOT / "docs/upgrade-nodes.md").read_text()):
+        drivers += isinstance(step, Driver)
+        if isinstance(step, Driver) and drivers == 2:
+            everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}
+            two_nodes.kubectl("patch", *DRIVER, "-p", json.dumps(everywhere))
+            two_nodes.kubectl("rollout", "status", *DRIVER, timeout=130)
+        else:
+            follow(step, reader, installed)
 
 
 def follow(step, reader, installed):
