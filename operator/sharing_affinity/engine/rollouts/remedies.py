@@ -14,6 +14,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.rollouts.clean_devices import CleanDevices
 from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
@@ -39,6 +40,7 @@ class Remedies:
 
     def __init__(self, state: ClusterState, placer: Placer, rollout: Standstill, now: float) -> None:
         self._state, self._placer, self._rollout, self._now = state, placer, rollout, now
+        self._clean = CleanDevices(state, placer, rollout.waiters[0], now)
 
     def find(self) -> list[str]:
         """Empty if a new pod fits once the ending pods are gone, or if nothing helps."""
@@ -108,17 +110,11 @@ class Remedies:
         with self._rehearsal() as rehearsal:
             has_room = rehearsal.has_room(models, pods)
         for node in models[:3]:
-            used: set[DeviceId] = set()
-            counts = [0]
-            with self._rehearsal() as rehearsal:
-                rehearsal.clean(node, of_pods=True)
-                while len(counts) <= pods and (move := rehearsal.arrive(node)) is not None:
-                    used |= {device for device, _ in move.holds}
-                    counts.append(len(used))
-            if used:
-                nodes, rest = divmod(pods, len(counts) - 1)
-                where = "" if has_room else f" on {nodes + bool(rest)} new node(s)"
-                return f"add {nodes * counts[-1] + counts[rest]} clean device(s){where}"
+            if (need := self._clean.of(self._rollout.waiters[0], pods, node)).devices:
+                where = "" if has_room else f" on {need.nodes} new node(s)"
+                return (
+                    f"add {need.devices + self._clean.of_rivals(node, need.drivers)} clean device(s){where}"
+                )
         return ""
 
     def _models(self) -> list[Node]:
@@ -165,7 +161,8 @@ class Remedies:
             rehearsal.leave(filter(None, [leaving]))
             rehearsal.clean(node, of_pods=False)
             move = rehearsal.arrive(node)
-        return len({device for device, _ in move.holds}) if move is not None else 0
+        devices = {device for device, _ in move.holds} if move is not None else set()
+        return len(devices) + self._clean.of_rivals(node, {d[0] for d in devices}) if devices else 0
 
 
 def ordinal(pod: Pod) -> int:

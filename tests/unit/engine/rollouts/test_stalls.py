@@ -52,7 +52,16 @@ def test_a_device_that_is_closed_for_another_pod_is_not_counted_on():
     world = full(2, mode="close")
     world.start("waiter", "w")
     assert world.closed() == {"eth1": "waiter"}
-    assert remedies(world) == ["add 2 clean device(s)"]
+    assert remedies(world) == ["add 3 clean device(s)"]
+
+
+def test_the_devices_that_other_pending_pods_would_take_are_counted():
+    world = full(each=3)
+    for number in range(5):
+        world.start(f"waiter-{number}", "w")
+    world.start("misfit", "w", slots="5")
+    world.wait(24)
+    assert remedies(world)[-1] == "add 3 clean device(s)"
 
 
 def test_without_costs_the_numbers_hold_for_the_worst_order():

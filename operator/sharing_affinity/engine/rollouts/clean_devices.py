@@ -1,0 +1,65 @@
+"""Counts the clean devices that pending pods need, by placing copies of them on an emptied node."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Hashable
+from functools import cached_property
+from itertools import islice
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.services import service_of
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.locks import DeviceId
+
+RIVALS: Final = 16
+"""The most kinds of other pending pods that are counted."""
+
+
+class Need(NamedTuple):
+    devices: int
+    nodes: int
+    drivers: frozenset[str]
+
+
+class CleanDevices:
+    """For the rollout of ``waiter``. Methods raise what `Rehearsal` raises."""
+
+    def __init__(self, state: ClusterState, placer: Placer, waiter: Pod, now: float) -> None:
+        self._state, self._placer, self._waiter, self._now = state, placer, waiter, now
+
+    def of(self, pod: Pod, copies: int, node: Node) -> Need:
+        """What copies of a pod need on nodes like this one. Nothing if they cannot use such a node."""
+        used: set[DeviceId] = set()
+        counts = [0]
+        with WhatIf(self._state) as world:
+            rehearsal = Rehearsal(self._state, self._placer, world, pod, self._now)
+            rehearsal.clean(node, of_pods=True)
+            while len(counts) <= copies and (move := rehearsal.arrive(node)):
+                used |= {device for device, _ in move.holds}
+                counts.append(len(used))
+        nodes, rest = divmod(copies, len(counts) - 1) if used else (0, 0)
+        return Need(nodes * counts[-1] + counts[rest], nodes + bool(rest), frozenset(d[0] for d in used))
+
+    def of_rivals(self, node: Node, drivers: Collection[str]) -> int:
+        """The new devices of these drivers that the pending pods of other workloads may take first."""
+        needs = (self.of(pods[0], len(pods), node) for pods in self._rivals)
+        return sum(need.devices for need in needs if not need.drivers.isdisjoint(drivers))
+
+    @cached_property
+    def _rivals(self) -> list[list[Pod]]:
+        state, own = self._state, service_of(self._waiter)
+        equal: dict[Hashable, list[Pod]] = defaultdict(list)
+        for pod in map(state.pods.__getitem__, state.pending.in_order()):
+            if not pod.node_name and service_of(pod) != own and state.open_claims(pod):
+                equal[likeness(state, pod.key)].append(pod)
+        return [pods for pods in islice(equal.values(), RIVALS) if not self._fits(pods[0])]
+
+    def _fits(self, pod: Pod) -> bool:
+        with WhatIf(self._state) as world:
+            return Rehearsal(self._state, self._placer, world, pod, self._now).arrive() is not None
