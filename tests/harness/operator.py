@@ -224,6 +224,7 @@ class Site:
         self.device_class = f"shared-nic-{self.tag}.sharingaffinity.dev"
         self._made: list[str] = []
         self._generation = 0
+        self.starts_pods = False
         self.create_cluster(
             "/apis/resource.k8s.io/v1/deviceclasses",
             {
@@ -440,6 +441,9 @@ class Site:
     def until_bound(self, *pods: str, seconds: float = PATIENCE) -> None:
         """Wait until these pods have nodes."""
         eventually(f"{', '.join(pods)} to be bound", lambda: all(map(self.node_of, pods)), seconds)
+        for pod in pods if self.starts_pods else ():
+            running = {"status": {"phase": "Running"}}
+            self.cluster.request("PATCH", self.path("pod", pod, "status"), running, content_type=MERGE)
 
     def until_later_turn(self) -> None:
         """Wait until the operator has refused a new pod. By then it has seen all earlier pods and claims."""

@@ -37,6 +37,12 @@ def site(control_plane: Cluster, namespace: str) -> Iterator[Site]:
 
 
 @pytest.fixture
+def starting_pods(site: Site) -> None:
+    """Bound pods run, as with a kubelet. With a short --grace, the operator would avoid their devices."""
+    site.starts_pods = True
+
+
+@pytest.fixture
 def scheduler(site: Site, tmp_path: Path) -> Iterator[Scheduler]:
     """A second kube-scheduler, for pods that name it."""
     with second_scheduler(site, tmp_path) as started:

@@ -18,7 +18,7 @@ from harness.operator import Process, Site, eventually
 
 from e2e.cluster import PATIENCE, Cluster
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("starting_pods")]
 
 GRACE = 5.0
 FLAGS = (

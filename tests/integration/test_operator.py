@@ -14,7 +14,7 @@ import pytest
 from harness.operator import FINALIZER, RECORD, SUBNET, Process, Site, eventually
 from harness.scheduler import PICKY, SERVED
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("starting_pods")]
 
 FLAGS = ("--fence-settle", "0.2", "--grace", "2", "--cool-down", "2", "--exclusion", "1", *SERVED)
 

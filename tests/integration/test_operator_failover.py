@@ -32,7 +32,7 @@ from harness.scheduler import LIKED, PICKY, SERVED
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
 
-pytestmark = [pytest.mark.integration, pytest.mark.faults]
+pytestmark = [pytest.mark.integration, pytest.mark.faults, pytest.mark.usefixtures("starting_pods")]
 
 FAST = ("--fence-settle=0.2", "--grace=2", "--cool-down=2", "--exclusion=1", "--audit-interval=3")
 #: This lease outlasts every wait of a test.

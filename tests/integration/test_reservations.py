@@ -12,7 +12,7 @@ from harness.operator import FINALIZER, MERGE, RECORD, Process, Site, eventually
 
 from e2e.cluster import Cluster
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("starting_pods")]
 
 GRACE = 3.0
 FLAGS = ("--fence-settle", "0.2", "--grace", str(GRACE), "--cool-down", "2")
