@@ -42,6 +42,12 @@ class _Observed:
     rehearsed: tuple[Hashable, float] = None, -inf
     """The numbers of the last rehearsal, and until when it stands."""
 
+    @property
+    def pause(self) -> float:
+        """Just after a change, a judgement may have counted on room that did not come."""
+        is_early = self.finding is None and self.judged_at < self.changed_at + AGAIN
+        return 2 * SETTLE if is_early else AGAIN
+
 
 class Stalls:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
@@ -66,7 +72,8 @@ class Stalls:
 
     def review(self, now: float, more: Callable[[], bool]) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
-        for workload, observed in [(w, one) for w, one in self._observed.items() if one.look_at <= now]:
+        due = (entry for entry in self._observed.items() if entry[1].look_at <= now)
+        for workload, observed in sorted(due, key=lambda entry: entry[1].look_at):
             if not more():
                 return
             before, observed.look_at = observed.finding, now + SETTLE
@@ -76,7 +83,7 @@ class Stalls:
                 del self._observed[workload]
             elif (pods := self._pods_of(workload)) != observed.pods:
                 self._observed[workload] = observed = _Observed(pods, now, observed.look_at)
-            elif now >= observed.judged_at + AGAIN:
+            elif now >= observed.judged_at + observed.pause:
                 self._judge_again(workload, observed, now)
             for pod in waiters if observed.finding != before else ():
                 self._state.pending.put(pod)

@@ -106,6 +106,15 @@ def test_room_that_an_ending_pod_frees_is_awaited():
     assert remedies(world) is None
 
 
+def test_it_is_told_soon_if_the_awaited_room_does_not_come():
+    world = full(2, each=1, strategy=rolling(1, 1))
+    world.terminate("web-0")
+    assert remedies(world) is None
+    assert world.start("other", "a", 1, nodeSelector={"kubernetes.io/hostname": "n0"})
+    world.end("web-0")
+    assert remedies(world)
+
+
 def test_a_pod_that_fits_no_clean_device_gets_its_own_reason():
     world = full(each=3)
     world.end("web-new")
