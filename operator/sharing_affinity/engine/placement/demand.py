@@ -34,6 +34,8 @@ class Demand:
     @cached_property
     def _pending(self) -> dict[Reach, dict[Setting, int]]:
         wishes, undecided = self._state.wishes, self._state.pending.undecided()
+        if self._attempt.pod.key not in self._attempt.state.pods:
+            return {}  # a copy in the rehearsal of a rollout, which only asks whether it fits
         own = {setting for _, setting in wishes[self._attempt.pod.key].requests}
         found: dict[Reach, dict[Setting, int]] = defaultdict(dict)
         for wish, pods in Counter(map(wishes.__getitem__, undecided)).items():
