@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from html import escape
 from typing import Final
 
-_LOADS: Final = range(70, 131)
+_LOADS: Final = range(80, 131)
 _LEFT, _RIGHT, _TOP, _BOTTOM = 56, 520, 48, 296
 _LINE_HEIGHT: Final = 17
 _STYLES: Final = {
