@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import workload_of
@@ -12,9 +13,10 @@ from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.inspection.simulation import Simulation
-from sharing_affinity.runtime.kube import workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.kinds import Kind
+
+if TYPE_CHECKING:
+    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.runtime.kube.kinds import Kind
 
 
 async def read(client: Client, simulation: Simulation) -> list[Kind]:
@@ -22,6 +24,9 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
 
     Returns the kinds that cannot be read.
     """
+    # Commands on files would pay 20 MiB for the HTTP client.
+    from sharing_affinity.runtime.kube import workloads
+
     engine, reader = simulation.engine, simulation.engine.workloads
     locks = loose_among(engine.device_uses(engine.affinity_pools()))
     holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
