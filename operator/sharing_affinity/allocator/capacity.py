@@ -11,7 +11,7 @@ Since 1.38 a request may spell a capacity differently than the device, and admin
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Device, Quantity, RequestSpec, quantity
 from sharing_affinity.api.capacity_names import other_spelling
@@ -19,6 +19,8 @@ from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.slices import Capacity, RequestPolicy
 
 Amounts = Mapping[str, Quantity]
+DEVICE: Final = 1_000_000
+"""A whole device, in the unit of `share`."""
 
 
 class CapacityError(Exception):
@@ -78,6 +80,15 @@ def demand(requested: Amounts, capacities: Mapping[str, Capacity]) -> Demand:
         if _violates(amount, capacities[name].policy):
             return Demand(amounts, f"does not allow {amount} of {name} (request policy)")
     return Demand(amounts)
+
+
+def share(amounts: Amounts, device: Device) -> int:
+    """The part of a device that these amounts take: the largest part of any capacity."""
+    most = 0 if device.allow_multiple else DEVICE
+    for name, capacity in device.capacity.items():
+        if name in amounts and capacity.value.nano:
+            most = max(most, DEVICE * amounts[name].nano // capacity.value.nano)
+    return min(most, DEVICE)
 
 
 def fits(amounts: Amounts, capacities: Mapping[str, Capacity], *used: Amounts) -> str:

@@ -113,10 +113,11 @@ def add_gates(parser: argparse._ActionsContainer) -> None:
 def add_scoring(parser: argparse._ActionsContainer) -> None:
     parser.add_argument(
         "--scoring-strategy",
-        choices=("LeastAllocated", "MostAllocated"),
+        choices=("LeastStranded", "LeastAllocated", "MostAllocated"),
         metavar="NAME",
-        help="LeastAllocated prefers nodes with much free CPU and memory, MostAllocated those with little "
-        "(default: LeastAllocated)",
+        help="LeastStranded fills the nodes that are in use, and leaves CPU and memory for their free "
+        "devices; LeastAllocated prefers nodes with much free CPU and memory, MostAllocated those with "
+        "little (default: LeastStranded, or LeastAllocated with --packing=false)",
     )
     parser.add_argument(
         "--packing",
@@ -147,6 +148,7 @@ def scoring_options(args: argparse.Namespace) -> dict[str, Any]:
     given = {name: flags[name] for name in names if flags.get(name) is not None}
     if flags.get("scoring_strategy"):
         given["most_allocated"] = args.scoring_strategy == "MostAllocated"
+        given["least_stranded"] = args.scoring_strategy == "LeastStranded"
     return given
 
 

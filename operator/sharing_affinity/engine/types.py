@@ -93,6 +93,9 @@ class Options:
     """Move the replicas of a device to other devices with their lock, for a pod that waits for a lock."""
     repack_moves: int = 20
     """The most pods of one namespace that are moved within an hour."""
+    least_stranded: bool = True
+    """Packing fills the nodes that are in use, and leaves CPU and memory for their free devices. Off, or with
+    `most_allocated`: kube-scheduler's scores for these resources count instead."""
 
 
 def makes_plans(options: Options) -> bool:
@@ -190,6 +193,19 @@ class Excluded:
     no_keys: int = 0
 
 
+class Waste(NamedTuple):
+    """What a pod wastes on a node, in devices: see `placement/waste.py`. ``free`` is what it leaves there."""
+
+    stranded: float = 0
+    rest: float = 0
+    whole: float = 0
+    free: float = 0
+
+    @property
+    def total(self) -> float:
+        return round(self.stranded + self.rest + self.whole, 3)
+
+
 @dataclass(frozen=True, slots=True)
 class NodeScore:
     """A node that fits a pod. ``scores`` has the weighted score of each plugin that applies."""
@@ -197,6 +213,7 @@ class NodeScore:
     node: str
     scores: Mapping[str, int]
     new_locks: int
+    waste: Waste | None = None
 
     @property
     def total(self) -> int:

@@ -8,6 +8,12 @@ from sharing_affinity.cli._printing import formats
 from sharing_affinity.engine.types import Ranking
 
 _SHOWN: Final = 4
+_WASTE: Final = (
+    ("stranded devices", "stranded"),
+    ("rest of the device", "rest"),
+    ("whole node", "whole"),
+    ("waste (LeastStranded)", "total"),
+)
 
 
 def show(pod: str, node: str, ranking: Ranking) -> None:
@@ -20,5 +26,7 @@ def show(pod: str, node: str, ranking: Ranking) -> None:
         return
     rows = [(plugin, *(str(n.scores[plugin]) for n in nodes)) for plugin in nodes[0].scores]
     rows += [("total", *(str(n.total) for n in nodes)), ("new locks", *(str(n.new_locks) for n in nodes))]
+    if wastes := [n.waste for n in nodes if n.waste is not None]:
+        rows += [(title, *(f"{getattr(w, part) + 0.0:.3f}" for w in wastes)) for title, part in _WASTE]
     more = f" ({_SHOWN} of {len(ranking.nodes)} nodes)" if len(ranking.nodes) > _SHOWN else ""
     formats.table("", (f"SCORE{more}", *(n.node for n in nodes)), rows)

@@ -11,7 +11,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import ordinary
-from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
+from sharing_affinity.engine.placement.candidates import affinity_problem, has_spare_devices, matching_devices
 from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -117,7 +117,8 @@ class Attempt(NodeFit):
         try:
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
-            problem = affinity_problem(state, self.reader, self.pod_claims, node, self.now, self.is_closed)
+            claims, spare = self.pod_claims, bool(self.pod_claims.preferred) and self.spare
+            problem = affinity_problem(state, self.reader, claims, node, self.now, self.is_closed, spare)
             shares: list[tuple[DeviceId, Hold]] = []
             if (kept := self._kept_from) is not None:
                 devices = matching_devices(problem)
@@ -131,6 +132,10 @@ class Attempt(NodeFit):
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
             return None
+
+    @cached_property
+    def spare(self) -> bool:
+        return has_spare_devices(self.state, self.pod_claims)
 
     @cached_property
     def _kept(self) -> list[Move]:

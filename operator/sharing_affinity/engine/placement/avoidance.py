@@ -74,7 +74,7 @@ class Avoidance:
         """Return the winner of the second attempt, unless rule 4 refuses it."""
         state, name = self._state, winner.node.name
         suspected = map(self._is_suspected, packing.newly_locked(state, winner.solution))
-        if not packing.keeps_reserve(state, winner.solution) and any(suspected):
+        if not packing.keeps_reserve(state, self._before.pod, winner.solution) and any(suspected):
             return None
         if name in self.attempt.ordinary:  # callers know only the first attempt
             self._before.ordinary[name] = self.attempt.ordinary[name]

@@ -18,6 +18,7 @@ from sharing_affinity.api import Claim, DeviceClass, Node, RequestSpec
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.lenient import lenient_device
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.placement.reserve import keeps_clean
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import Pool, PoolState, for_scheduler
@@ -38,8 +39,11 @@ def affinity_problem(
     node: Node,
     now: float,
     is_closed: Callable[[DeviceId], object] | None = None,
+    spare: bool | None = None,
 ) -> Problem:
-    """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged."""
+    """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged.
+
+    A caller that tries many nodes passes ``spare``, the answer of `has_spare_devices`."""
     node_pools = state.pool_cache.node_pools(node)
     requests = _Candidates(state, node_pools, True).requests(pod_claims.ours)
     holding = [leaf for claim in requests for request in claim for leaf in request if not leaf.spec.admin]
@@ -61,7 +65,7 @@ def affinity_problem(
         node.features,
         {c.id for leaf in holding for c in leaf.candidates if is_closed(c.id)} if is_closed else (),
         pod_claims.preferred,
-        bool(pod_claims.preferred) and has_spare_devices(state, pod_claims),
+        has_spare_devices(state, pod_claims) if spare is None else spare,
     )
 
 
@@ -71,10 +75,12 @@ def matching_devices(problem: Problem) -> list[DeviceId]:
 
 
 def has_spare_devices(state: ClusterState, pod_claims: PodClaims) -> bool:
-    """Whether the reserve of clean devices remains if each request locks new ones."""
+    """Whether a pod has preferred keys, and the reserve remains if each request locks new devices."""
+    if not pod_claims.preferred:
+        return False
     wanted = sum(max(way.spec.count for way in request) or 1 for request in pod_claims.alternatives)
     return all(
-        matches.where.keeps_clean(state.options.clean_reserve, wanted)
+        keeps_clean(state, pod_claims.pod, way.spec, matches.where, wanted)
         for way in pod_claims.holding()
         for matches in way.matches
         if any(_has_locks(state.pools[next(iter(pools))]) for pools in matches.sets.values())

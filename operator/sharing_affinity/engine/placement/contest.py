@@ -15,11 +15,12 @@ from sharing_affinity.allocator import Solution, preference
 from sharing_affinity.api import Claim, Node
 from sharing_affinity.engine.placement import packing
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.candidates import has_spare_devices
 from sharing_affinity.engine.placement.demand import Demand
 from sharing_affinity.engine.placement.node_order import Supply
+from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.scores import Scorer, Table
-from sharing_affinity.engine.types import NodeScore, PodKey
+from sharing_affinity.engine.placement.waste import Gauge
+from sharing_affinity.engine.types import NodeScore, PodKey, Waste
 from sharing_affinity.nodes import static_reason
 
 MAX_COMPARED: Final = 16
@@ -44,23 +45,32 @@ class _Entry:
     failed: bool = False
     needed: bool = False
     """Whether pending pods need the clean devices of the node."""
+    waste: Waste | None = None
+    opened: list[Supply] | None = None
 
 
 class Contest:
-    """Ranks nodes for one pod. ``supplies`` has the nodes of each alternative of each request."""
+    """Ranks nodes for one pod. ``supplies`` has the nodes of each alternative of each request.
 
-    def __init__(self, attempt: Attempt, scorer: Scorer, supplies: Sequence[Sequence[Supply]]) -> None:
-        self._attempt, self._scorer, self._supplies = attempt, scorer, supplies
+    Less waste does not help the node ``last``."""
+
+    def __init__(
+        self, attempt: Attempt, scorer: Scorer, supplies: Sequence[Sequence[Supply]], last: str = ""
+    ) -> None:
+        self._attempt, self._scorer, self._supplies, self._last = attempt, scorer, supplies, last
         claims = attempt.pod_claims
         listed = [r.first_available for claim in claims.ours for r in claim.requests]
         self._listed = list(compress(supplies, listed))
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared = 1, 0
-        limit, used = attempt.state.options.spread_devices, scorer.spread_over
-        self._limited = bool(limit and used and attempt.state.options.packing)
+        limit, used = attempt.state.options.spread_devices, len(scorer.replicas)
+        # Waste draws even the first replica to a node in use, which may be the only one for a pending pod.
+        first = scorer.by_waste and scorer.spread and scorer.spreads_by_default
+        self._limited = bool(limit and (used or first) and attempt.state.options.packing)
         self._spreads = not self._limited or used < limit
         self._demand = Demand(attempt)
+        self._gauge = Gauge(attempt) if scorer.by_waste else None
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
 
@@ -74,7 +84,7 @@ class Contest:
             best = self._confirm([entries[index] for index in order])
             if best is not None and (best.solution.new_locks or prefers) and state.options.packing:
                 spreads = self._spreads and not entries[order[0]].needed
-                spreads = spreads and packing.keeps_reserve(state, best.solution)
+                spreads = spreads and packing.keeps_reserve(state, self._attempt.pod, best.solution)
                 if spreads and self._limited and (rival := self._demand.rival(best.node, best.solution)):
                     for entry in entries:
                         entry.needed |= static_reason(rival, entry.node) is None
@@ -89,12 +99,58 @@ class Contest:
 
     def _order(self, entries: Sequence[_Entry], table: Table) -> list[int]:
         """The indexes of the entries, the best first."""
+        if self._gauge is not None:
+            return self._by_waste(entries, table, self._gauge)
         totals = list(map(sum, zip(*table.values(), strict=True)))
         order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
         if self._limited and self._spreads:
             wishes = packing.wishes(table)
             order.sort(key=lambda i: (wishes[i][0], not entries[i].needed, wishes[i][1]), reverse=True)
         return order
+
+    def _by_waste(self, entries: Sequence[_Entry], table: Table, gauge: Gauge) -> list[int]:
+        """Waste counts after what the pod states, default spreading, and new locks."""
+        stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
+        nothing, best = [0] * len(entries), max(stated)
+        spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
+
+        def rank(index: int) -> tuple[object, ...]:
+            entry = entries[index]
+            if stated[index] < best:
+                return (-stated[index],)  # it can win only after a failed search, which ranks all again
+            name = entry.node.meta.name
+            if entry.waste is None:
+                entry.waste = gauge.waste(entry.node, self._ways(entry))
+            # Beyond its limit, default spreading only chooses among the devices that are in use.
+            sharing = (1,) if self._opened(entry) else (0, -spread[index], self._scorer.replicas.get(name, 0))
+            return (
+                -stated[index],
+                entry.needed,
+                -spread[index] if self._spreads else 0,
+                self._new_locks(entry),
+                sharing,
+                name == self._last,
+                entry.waste.total,
+                -spread[index],
+                -storage[index],
+                entry.waste.free,
+            )
+
+        return sorted(range(len(entries)), key=rank) if len(entries) > 1 else [0]
+
+    def _opened(self, entry: _Entry) -> list[Supply]:
+        """The requests that need a clean device on a node."""
+        if entry.opened is None:
+            entry.opened = [way for _, way in self._ways(entry) if entry.node.meta.name not in way.packed]
+        return entry.opened
+
+    def _ways(self, entry: _Entry) -> list[tuple[Alternative, Supply]]:
+        """The alternative of each request that the index promises on a node."""
+        found = []
+        for request, ways in zip(self._attempt.pod_claims.alternatives, self._supplies, strict=True):
+            index = _first_way(ways, entry.node.name) if len(ways) > 1 else 0
+            found.append((request[index], ways[index]))
+        return found
 
     def _fewest_locks(self, order: Sequence[_Entry]) -> Winner | None:
         """As `_confirm`, for the first entry among those with the fewest new locks."""
@@ -109,7 +165,7 @@ class Contest:
 
     def _most_preferred(self, order: Sequence[_Entry]) -> Winner | None:
         """As `_fewest_locks`, also by preferred keys. The search ends at a node that none can beat."""
-        spare = has_spare_devices(self._attempt.state, self._attempt.pod_claims)
+        spare = self._attempt.spare
         points = sum(max(way.preferred_keys * way.devices for way in ways) for ways in self._supplies)
         perfect = preference.rank(preference.FULL * points, 0, spare=spare)
         liked = [way.liked for ways in self._supplies for way in ways]
@@ -149,6 +205,7 @@ class Contest:
                 entry.node.name,
                 {plugin: column[i] for plugin, column in table.items()},
                 self._new_locks(entry),
+                self._gauge.waste(entry.node, self._ways(entry)) if self._gauge else None,
             )
             for i, entry in enumerate(entries)
         ]
@@ -170,10 +227,7 @@ class Contest:
         """How many devices the pod locks on a node. Before the search, the least number that is possible."""
         if entry.solution is not None:
             return entry.solution.new_locks
-        name = entry.node.name
-        taken = [ways[_first_way(ways, name) if len(ways) > 1 else 0] for ways in self._supplies]
-        locks = {way.lock: way.devices for way in taken if way.lock and name not in way.packed}
-        return sum(locks.values())
+        return sum({way.lock: way.devices for way in self._opened(entry) if way.lock}.values())
 
     def _search(self, entry: _Entry) -> bool:
         """Replace the promise of an entry by the result of a search. Returns whether its scores stand."""

@@ -23,7 +23,7 @@ from sharing_affinity.engine.placement.contest import Contest, Winner
 from sharing_affinity.engine.placement.node_order import Choice, ordered
 from sharing_affinity.engine.placement.sample import ALL_NODES, Sample
 from sharing_affinity.engine.placement.scores import Scorer
-from sharing_affinity.engine.types import NodeScore, Ranking
+from sharing_affinity.engine.types import NodeScore, Ranking, Waste
 from sharing_affinity.nodes.preemption import Victims
 
 
@@ -48,7 +48,7 @@ def _elsewhere(attempt: Attempt, choice: Choice, contest: Contest, first: Winner
     avoidance = Avoidance(attempt, first)
     again, choice = avoidance.attempt, avoidance.narrowed(choice)
     scorer = Scorer(again)
-    second = Contest(again, scorer, choice.supplies)
+    second = Contest(again, scorer, choice.supplies, last=first.node.name)
     with suppress(Abort):  # an extractor fails on a node that the pod does not need
         winner = next(filter(None, map(second.winner, Sample(again, scorer, choice).batches())), None)
         if winner is not None and second.is_as_wished(winner, contest, first):
@@ -118,12 +118,18 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
     scores = contest.scores(
         filter(attempt.fits, chain([winner.node], (n for n in nodes if n is not winner.node)))
     )
-    own, others = scores[0], sorted(scores[1:], key=lambda score: (-score.total, score.node))
+    own, others = scores[0], sorted(scores[1:], key=_standing)
     if winner.avoided:
         why = f"packing: no pod starts on the device that it would have shared on {winner.avoided}"
         return Ranking(why, (replace(own, new_locks=winner.solution.new_locks), *others))
     why = _why(attempt, own, others[0], contest.agreements) if others else "no other node fits"
     return Ranking(why, (own, *others))
+
+
+def _standing(score: NodeScore) -> tuple[int, int, float, str]:
+    if score.waste is None:
+        return -score.total, 0, 0, score.node
+    return -score.total, score.new_locks, score.waste.total, score.node
 
 
 def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping[str, int]) -> str:
@@ -139,4 +145,18 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping
         return f"preferred keys: its devices suit the pod better than those of {rival.node}"
     if options.packing and own.new_locks < rival.new_locks:
         return f"packing: it needs fewer new locks than {rival.node}"
+    if own.waste is not None and rival.waste is not None:
+        if own.waste.total > rival.waste.total:
+            return "it is the best of the sampled nodes"
+        if own.waste.total < rival.waste.total:
+            return f"packing: {_less_waste(own.waste, rival.waste).format(rival.node)}"
     return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"
+
+
+def _less_waste(own: Waste, rival: Waste) -> str:
+    leads = {
+        "it strands fewer devices for lack of CPU or memory than {}": rival.stranded - own.stranded,
+        "the pod fills a device better than on {}": rival.rest - own.rest,
+        "it keeps {} whole for a larger pod": rival.whole - own.whole,
+    }
+    return max(leads, key=leads.__getitem__)

@@ -12,6 +12,8 @@ from sharing_affinity.allocator.sieve import Sieve
 from sharing_affinity.engine.state.node_index import NodeRooms, Wanted
 
 _FEW: Final = 100
+_SHORT: Final = 8
+"""A list of this length is read faster than it is searched."""
 
 
 @dataclass(slots=True)
@@ -22,7 +24,27 @@ class Fitting:
     wanted: Wanted
 
     def __iter__(self) -> Iterator[str]:
-        return (name for name in self.nodes if self.nodes.has_room(name, self.wanted))
+        few = self.few()
+        return filter(self.__contains__, self.nodes if few is None else few)
+
+    def few(self) -> list[str] | None:
+        """The nodes that may have room, if they are a small part of a long list."""
+        found = self.nodes.tightest(self.wanted) if len(self.nodes) > _SHORT else None
+        is_small = found is not None and found[0] <= min(_FEW, len(self.nodes) // 2)
+        return sorted(set(found[1])) if found is not None and is_small else None
+
+    def from_position(self, start: int) -> Iterator[str]:
+        """The nodes from a position of the whole list on, once round."""
+        names, few = self.nodes.names, self.few()
+        return (
+            rotated(names, start)
+            if few is None
+            else rotated(few, bisect_left(few, names[start % len(names)]))
+        )
+
+    def tightest(self, start: int) -> Iterator[str]:
+        found = self.nodes.tightest(self.wanted)
+        return self.from_position(start) if found is None else found[1]
 
     def __contains__(self, name: object) -> bool:
         return self.nodes.has_room(str(name), self.wanted)
@@ -54,30 +76,39 @@ class Tier:
                 if (
                     names.nodes.has_room(name, names.wanted)
                     if isinstance(names, Fitting)
-                    else _has(names, name)
+                    else has(names, name)
                 ):
                     return True
         return False
 
     def names(self, start: int, avoided: Iterable[Collection[str]] = ()) -> Iterator[str]:
         """The nodes from a position on, once round."""
-        lists = [names.nodes.names if isinstance(names, Fitting) else names for names in self.lists]
         if self._only is not None and len(self._only) <= _FEW:
-            lists = [sorted(self._only)]
-        return self._kept(chain.from_iterable([_rotated(names, start) for names in lists]), avoided)
+            return self.kept(rotated(sorted(self._only), start), avoided)
+        lists = (n.from_position(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
+        return self.kept(chain.from_iterable(lists), avoided)
+
+    def tightest(self, start: int) -> Iterator[str]:
+        """Nodes for `kept`, those with the least room first."""
+        if self._only is not None and len(self._only) <= _FEW:
+            return iter(sorted(self._only))
+        lists = (n.tightest(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
+        return chain.from_iterable(lists)
 
     def among(
         self, members: Sequence[str], start: int, avoided: Iterable[Collection[str]] = ()
     ) -> Iterator[str]:
         """As `names`, for those nodes that a sorted list has too."""
         if len(self) <= min(_FEW, len(members)):
-            return (name for name in self.names(start, avoided) if _has(members, name))
-        names = _rotated(members, start)
+            return (name for name in self.names(start, avoided) if has(members, name))
+        names = rotated(members, start)
         if len(self.lists) == 1 and isinstance(only := self.lists[0], Fitting):
-            names = only.nodes.among(names)  # much faster than asking each for room
-        return self._kept(names, avoided)
+            few = only.few()  # much faster than asking each for room
+            names = only.nodes.among(names) if few is None else filter(set(few).__contains__, names)
+        return self.kept(names, avoided)
 
-    def _kept(self, names: Iterator[str], avoided: Iterable[Collection[str]]) -> Iterator[str]:
+    def kept(self, names: Iterable[str], avoided: Iterable[Collection[str]] = ()) -> Iterator[str]:
+        """Those of these nodes that belong to the tier."""
         for others in filter(None, avoided):
             names = filterfalse(others.__contains__, names)
         if self.sieve is not None:
@@ -98,11 +129,11 @@ class Narrowed(Tier):
         return super().__contains__(name) and self._passes(name)
 
 
-def _has(names: Sequence[str], name: str) -> bool:
+def has(names: Sequence[str], name: str) -> bool:
     index = bisect_left(names, name)
     return index < len(names) and names[index] == name
 
 
-def _rotated(names: Sequence[str], start: int) -> Iterator[str]:
+def rotated(names: Sequence[str], start: int) -> Iterator[str]:
     first = start % len(names) if names else 0
     return map(names.__getitem__, range(first - len(names), first))

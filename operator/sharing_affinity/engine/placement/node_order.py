@@ -88,7 +88,7 @@ class Choice(NamedTuple):
 
 def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> Choice:
     """Choose the nodes for the claims of a pod."""
-    only, why = _only(state, pod_claims.pod, pod_claims.allocated)
+    only, why = allowed_nodes(state, pod_claims.pod, pod_claims.allocated)
     requests = pod_claims.alternatives
     supplies = [[_supply(state, reader, pod_claims, way, only) for way in request] for request in requests]
     anchor = next((i for i, request in enumerate(requests) if not any(w.spec.admin for w in request)), None)
@@ -114,14 +114,14 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         matching = [sorted(state.nodes)] if only_joins else free
     sieve = None
     if len(requests) > 1 or pod_claims.ours[0].constraints or any(way.spec.count > 1 for way in requests[0]):
-        wishes = [[_wish(reader, pod_claims, way) for way in ways] for ways in filter(_local, requests)]
+        wishes = [[_wish(reader, pod_claims, way) for way in ways] for ways in filter(is_local, requests)]
         sieve = Sieve(pod_claims.ours, wishes, state.options.kubernetes_version, state.device_index.offers)
         for supply in chain.from_iterable(supplies):
             supply.packed.sieve = supply.open.sieve = sieve
     return Choice(tuple(packed), tuple(free), tuple(matching), only, why, supplies, only_joins, sieve)
 
 
-def _local(ways: Sequence[Alternative]) -> bool:
+def is_local(ways: Sequence[Alternative]) -> bool:
     """Whether the stocks of a node have all devices that a request may get there."""
     return not any(way.spec.admin or any(m.elsewhere for m in way.matches) for way in ways)
 
@@ -264,7 +264,7 @@ def _all_nodes(state: ClusterState, pod_claims: PodClaims) -> list[str]:
     return sorted(found)
 
 
-def _only(
+def allowed_nodes(
     state: ClusterState, pod: Pod, allocated: Sequence[Claim]
 ) -> tuple[Collection[str] | None, Finding]:
     """The smallest set of nodes that an index gives for the pod's claims, node selector and affinity."""

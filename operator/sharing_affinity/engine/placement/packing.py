@@ -4,8 +4,9 @@
 2. It must be as good in default spreading too, while that may lock a further device: the replicas are on
    fewer nodes than the limit, the reserve of clean devices stays, and no pending pod needs the device
    (:mod:`demand`).
-3. Free CPU, memory and storage do not hold the pod back. They decide among nodes with equally few new locks.
-4. With so few devices to spread over, other zones and nodes count more than these free resources, too.
+3. Among nodes with equally few new locks, the least :mod:`waste` wins. With kube-scheduler's strategies, free
+   CPU, memory and storage decide instead.
+4. With so few devices to spread over, other zones and nodes count more than waste or free resources, too.
 
 Preferred keys move a pod by the same rules; `allocator/preference.py` weighs them against new locks.
 """
@@ -18,6 +19,8 @@ from typing import Final
 
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import Chosen
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.placement.reserve import keeps_clean
 from sharing_affinity.engine.placement.scores import Table
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
@@ -27,17 +30,22 @@ _STATED: Final = ("TaintToleration", "NodeAffinity", "InterPodAffinity", "Dynami
 def rivals(table: Table, best: int, *, stated_spread: bool, reserve: bool) -> set[int]:
     """The nodes, by index, that packing may take instead of ``best``."""
     with_spread = _sums(table, (*_STATED, "PodTopologySpread"))
-    stated = with_spread if stated_spread else _sums(table, _STATED)
+    wished = stated(table, stated_spread=stated_spread)
     return {
         index
-        for index, score in enumerate(stated)
-        if score >= stated[best] and (not reserve or with_spread[index] >= with_spread[best])
+        for index, score in enumerate(wished)
+        if score >= wished[best] and (not reserve or with_spread[index] >= with_spread[best])
     }
 
 
 def wishes(table: Table) -> list[tuple[int, int]]:
     """For each node, its score in what the pod states, and in default spreading."""
     return list(zip(_sums(table, _STATED), table["PodTopologySpread"], strict=True))
+
+
+def stated(table: Table, *, stated_spread: bool) -> list[int]:
+    """For each node, its score in what the pod states."""
+    return _sums(table, (*_STATED, "PodTopologySpread") if stated_spread else _STATED)
 
 
 def _sums(table: Table, plugins: Sequence[str]) -> list[int]:
@@ -54,12 +62,12 @@ def newly_locked(state: ClusterState, solution: Solution) -> Iterator[Chosen]:
     }.values()
 
 
-def keeps_reserve(state: ClusterState, solution: Solution) -> bool:
+def keeps_reserve(state: ClusterState, pod: Pod, solution: Solution) -> bool:
     """Whether enough of the devices that match each request stay clean."""
     locking = list(newly_locked(state, solution))
     taken = Counter(chosen.candidate.id[0] for chosen in locking)
     for chosen in locking:
         where = state.device_index.matches(chosen.leaf.device_class, chosen.leaf.spec).where
-        if not where.keeps_clean(state.options.clean_reserve, taken[chosen.candidate.id[0]]):
+        if not keeps_clean(state, pod, chosen.leaf.spec, where, taken[chosen.candidate.id[0]]):
             return False
     return True

@@ -5,12 +5,16 @@ sample: some nodes of each zone, and some of those that the pod prefers or does 
 without a compatible lock, and with its preferred keys. The name of the pod says where its sample starts, so a
 decision repeats.
 
+Where :mod:`waste` counts, the sample starts with the nodes that are likely to waste little: the fullest
+devices with the lock, nodes in use, and one whole node of each size.
+
 If no node of the sample has the devices, the other nodes follow in batches.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import chain, filterfalse, groupby, islice
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -18,8 +22,9 @@ from zlib import crc32
 from sharing_affinity.api import Node
 from sharing_affinity.api.selectors import Term
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_lists import Tier
+from sharing_affinity.engine.placement.node_lists import Tier, has, rotated
 from sharing_affinity.engine.placement.node_order import Choice, ordered, setbacks
+from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.scores import Scorer
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 from sharing_affinity.nodes.fit import untolerated
@@ -29,10 +34,14 @@ ALL_NODES: Final = 100
 """Up to this many nodes, all are scored."""
 _PLAIN: Final = 8
 """Nodes to take from a list if only free resources decide."""
+_TIGHT: Final = 4
+"""Nodes to take of those whose devices have the least room."""
 _SOME: Final = 3
 """Nodes to take from each zone, and for each preference."""
 _AREAS: Final = 4
 """After this many areas, only those of another zone are sampled."""
+_SIZES: Final = 16
+"""Maximum number of node sizes to try."""
 _LISTS: Final = 8
 """Maximum number of alternatives, and of affinity terms, to take nodes for."""
 
@@ -70,10 +79,12 @@ class Sample:
             allowed = state.nodes if choice.only is None else choice.only
             small = min(len(allowed), sum(map(len, choice.matching))) <= ALL_NODES
             if self._only_packing_counts():
-                names = choice.supplies[0][0].packed.names(self._start)
+                packed, by_waste = choice.supplies[0][0].packed, self._scorer.by_waste
+                names = packed.kept(packed.tightest(self._start)) if by_waste else packed.names(self._start)
+                wanted = ALL_NODES if small else _TIGHT if by_waste else _PLAIN
                 if state.surroundings.shunned:
                     names = filterfalse(self._is_shunned, names)
-                while batch := self._take(names, ALL_NODES if small else _PLAIN, len(state.nodes)):
+                while batch := self._take(names, wanted, len(state.nodes)):
                     yield batch
             if not small:
                 yield self._draw()
@@ -119,8 +130,9 @@ class Sample:
 
     def _draw(self) -> list[Node]:
         scorer = self._scorer
-        ways = islice(chain.from_iterable(self._choice.supplies), _LISTS)
-        tiers = [tier for way in ways for tier in (way.liked, way.packed, way.open) if tier]
+        requests = chain.from_iterable(self._attempt.pod_claims.alternatives)
+        ways = islice(zip(requests, chain.from_iterable(self._choice.supplies), strict=True), _LISTS)
+        tiers = [(tier, way, own) for way, own in ways for tier in (own.liked, own.packed, own.open) if tier]
         company = [a.nodes for a in scorer.attractions if a.weight > 0 and a.key == HOSTNAME]
         company += [counted.pods.by_node for counted in self._attempt.neighbours.wanted]
         liked = [sorted(sorted(counts), key=counts.__getitem__, reverse=True) for counts in company[:_LISTS]]
@@ -129,15 +141,40 @@ class Sample:
         avoided += [counted.pods.by_node for _, counted in scorer.spread]
         areas = self._areas() if scorer.has_preferences or self._pod.spread else []
         found: list[Node] = []
-        for tier in tiers:
+        for tier, way, supply in tiers:
             for names in liked:
                 found += self._take(filter(tier.__contains__, names), _SOME)
+            likely: Sequence[str] = ()
+            some: list[Node] = []
+            if scorer.by_waste:
+                is_open = tier is supply.open
+                likely = list(islice(self._in_use(way) if is_open else tier.tightest(self._start), ALL_NODES))
+                wanted = _SOME if areas else _PLAIN if is_open else _TIGHT
+                some = self._take(tier.kept(likely, avoided[:1]), wanted)
+                found += some + (self._whole(tier, way, avoided[:1]) if is_open else [])
             if areas:
-                found += self._from_areas(tier, areas, avoided)
-            else:
+                found += self._from_areas(tier, areas, avoided, likely)
+            elif len(some) < 2:
                 wanted = max(_SOME, _PLAIN // len(tiers))
                 calm = self._take(tier.names(self._start, avoided), wanted)
                 found += calm or self._take(tier.names(self._start), wanted)
+        return found
+
+    def _in_use(self, way: Alternative) -> Iterator[str]:
+        fill = self._state.fill
+        return chain(*(fill.some_in_use(driver, way.spec.count, self._start) for driver in _drivers(way)))
+
+    def _whole(self, tier: Tier, way: Alternative, avoided: Sequence[Collection[str]]) -> list[Node]:
+        """A whole node of each of the sizes that are used least."""
+        fill, drivers, count = self._state.fill, _drivers(way), way.spec.count
+        shares = fill.whole_shares()
+        sizes = sorted([size for size in shares for d, n in size.drivers if d in drivers and n >= count])
+        found: list[Node] = []
+        for size in sorted(sizes, key=shares.__getitem__, reverse=True)[:_SIZES]:
+            names = islice(rotated(fill.whole[size], self._start), _PLAIN)
+            found += self._take(tier.kept(names, avoided), 1, _SOME)
+            if len(found) == _PLAIN:
+                break
         return found
 
     def _areas(self) -> list[tuple[Area, Sequence[str]]]:
@@ -158,7 +195,11 @@ class Sample:
         ]
 
     def _from_areas(
-        self, tier: Tier, areas: Sequence[tuple[Area, Sequence[str]]], avoided: Sequence[Collection[str]]
+        self,
+        tier: Tier,
+        areas: Sequence[tuple[Area, Sequence[str]]],
+        avoided: Sequence[Collection[str]],
+        likely: Sequence[str],
     ) -> list[Node]:
         found: list[Node] = []
         zones: list[str | None] = []
@@ -166,9 +207,14 @@ class Sample:
             zone = dict(area.domains).get(ZONE)
             if len(zones) >= _AREAS and (zone in zones or len(found) >= ALL_NODES):
                 continue
-            nodes = self._take(tier.among(members, self._start, avoided), _SOME)
+            nodes = self._take(tier.kept(filter(partial(has, members), likely), avoided), _SOME - 1)
+            nodes += self._take(tier.among(members, self._start, avoided), _SOME - len(nodes))
             nodes = nodes or self._take(tier.among(members, self._start), _SOME)
             if nodes:
                 found += nodes
                 zones.append(zone)
         return found
+
+
+def _drivers(way: Alternative) -> list[str]:
+    return sorted({driver for matches in way.matches for driver, _ in matches.sets})

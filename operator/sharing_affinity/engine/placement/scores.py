@@ -8,6 +8,7 @@ from typing import Final
 from sharing_affinity.api import Node
 from sharing_affinity.api.affinity import Spread
 from sharing_affinity.api.selectors import LabelSelector
+from sharing_affinity.engine.placement import waste
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.nodes import scores
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE, Topology
@@ -28,16 +29,15 @@ class Scorer:
         self._surroundings = attempt.state.surroundings
         self.spreads_by_default = not (self._pod.spread or self._pod.preferences.spread)
         self.spread = self._default_spread() if self.spreads_by_default else self._stated_spread()
-        self.spread_over = (
-            len(self.spread[0][1].pods.by_node) if self.spread and self.spreads_by_default else 0
-        )
-        """The number of nodes that have pods from which default spreading keeps this one away."""
+        self.replicas = self.spread[0][1].pods.by_node if self.spread and self.spreads_by_default else {}
+        """By node, the number of pods from which default spreading keeps this one away."""
         self.attractions = [found for found in self._find_attractions() if found.domains]
         self.has_preferences = bool(self.spread or self.attractions or self._pod.preferences.nodes)
+        self.by_waste = waste.counts(attempt)
 
     def table(self, nodes: Sequence[Node], choices: Sequence[Sequence[int]]) -> Table:
         """Score nodes. ``choices`` has, for each node, the alternatives of firstAvailable that it gives."""
-        pod, state, volumes = self._pod, self._attempt.state, self._attempt.volumes
+        pod, volumes = self._pod, self._attempt.volumes
         found: Table = {}
         found["TaintToleration"] = (
             scores.taint_toleration(pod, nodes) if self._surroundings.shunned else [100] * len(nodes)
@@ -50,6 +50,18 @@ class Scorer:
             found["InterPodAffinity"] = scores.inter_pod_affinity(self.attractions, nodes)
         if any(choices):
             found["DynamicResources"] = scores.dynamic_resources(choices)
+        if not self.by_waste:
+            found |= self._resources(nodes)
+        if volumes is not None:
+            found["VolumeBinding"] = [volumes.score(node) for node in nodes]
+        for plugin, column in found.items():
+            if (weight := WEIGHTS[plugin]) != 1:
+                found[plugin] = [weight * score for score in column]
+        return found
+
+    def _resources(self, nodes: Sequence[Node]) -> Table:
+        pod, state = self._pod, self._attempt.state
+        found: Table = {}
         loaded = [(node, state.usage.load(node.meta.name)) for node in nodes]
         most = state.options.most_allocated
         found["NodeResourcesFit"] = [
@@ -59,11 +71,6 @@ class Scorer:
             found["NodeResourcesBalancedAllocation"] = [
                 scores.balanced_allocation(pod, node, load) for node, load in loaded
             ]
-        if volumes is not None:
-            found["VolumeBinding"] = [volumes.score(node) for node in nodes]
-        for plugin, column in found.items():
-            if (weight := WEIGHTS[plugin]) != 1:
-                found[plugin] = [weight * score for score in column]
         return found
 
     def _stated_spread(self) -> list[tuple[int, Count]]:

@@ -43,6 +43,7 @@ from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.claims import ClaimTracker
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
+from sharing_affinity.engine.state.fill import Fill
 from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.kept import KeptDevices
 from sharing_affinity.engine.state.node_groups import NodeGroupTracker
@@ -111,8 +112,18 @@ class ClusterState:
         self.pinned_node = self._pods.pinned_node
         self.pinned_if_whole = self._pods.pinned_if_whole
 
+        self.fill = Fill(self.nodes, self.pool_cache, self.ledger)
+        self._nodes.followers.append(self.fill.node_changed)
+        self.usage.followers.append(self.fill.pod_counted)
+
         self._pools = PoolTracker(
-            options, self.pool_cache, self.holders, self.device_index, self.claims, self._assumptions
+            options,
+            self.pool_cache,
+            self.holders,
+            self.device_index,
+            self.claims,
+            self._assumptions,
+            self.fill,
         )
         self.withdrawn = self._pools.withdrawn
         self.withdrawals = self._pools.withdrawals

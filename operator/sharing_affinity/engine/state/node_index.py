@@ -10,14 +10,18 @@ from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final
+from itertools import chain
+from operator import itemgetter
+from typing import Any, Final, TypeVar
 
 from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.slices import Capacity
+from sharing_affinity.api.taints import Taint
 from sharing_affinity.locks import Ledger, LockState, Occupancy
 from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice
 
+K = TypeVar("K")
 _NOTHING: Final[Mapping[str, Any]] = {}
 Room = Mapping[str, tuple[int, bool]]
 """By capacity: the largest free amount on any device in billionths, and whether a request without an amount
@@ -43,16 +47,29 @@ def _may_name(wanted: Wanted, name: str) -> bool:
     return bool(wanted) and name.rpartition("/")[2] in [other.rpartition("/")[2] for other in wanted]
 
 
-class NodeRooms:
-    """Nodes in order of their names, with the free capacity of each pool there."""
+def keep_sorted(lists: dict[K, list[Any]], key: K, item: object, step: int) -> None:
+    """Add an item to a sorted list (1), or remove it (-1). Empty lists are left out."""
+    if step > 0:
+        insort(lists.setdefault(key, []), item)
+    elif len(items := lists[key]) > 1:
+        del items[bisect_left(items, item)]
+    else:
+        del lists[key]
 
-    __slots__ = ("_names", "_rooms")
+
+class NodeRooms:
+    """Nodes in order of their names, and of each free capacity of their pools."""
+
+    __slots__ = ("_by_free", "_count", "_names", "_rooms")
 
     def __init__(self) -> None:
         self._rooms: dict[str, list[Room]] = {}
         self._names: list[str] = []
+        self._by_free: dict[str, list[tuple[bool, int, str]]] = {}
+        self._count = 0
 
     def add(self, name: str, room: Room) -> None:
+        self._sort(name, room, 1)
         rooms = self._rooms.get(name)
         if rooms is None:
             insort(self._names, name)
@@ -61,11 +78,35 @@ class NodeRooms:
             rooms.append(room)
 
     def remove(self, name: str, room: Room) -> None:
+        self._sort(name, room, -1)
         rooms = self._rooms[name]
         rooms.remove(room)
         if not rooms:
             del self._rooms[name]
             del self._names[bisect_left(self._names, name)]
+
+    def _sort(self, name: str, room: Room, step: int) -> None:
+        self._count += step
+        for capacity, (free, serves_default) in room.items():
+            keep_sorted(self._by_free, capacity, (serves_default, free, name), step)
+
+    def tightest(self, wanted: Wanted) -> tuple[int, Iterator[str]] | None:
+        """The nodes that have enough of the scarcest capacity, those with the least first, and their number.
+
+        A node comes once for each pool. ``None``: the pools have no capacity in common."""
+        found = None
+        for capacity, rooms in self._by_free.items():
+            if len(rooms) < self._count:
+                continue
+            middle = bisect_left(rooms, (True,))
+            if (amount := wanted.get(capacity)) is not None:
+                low, high = bisect_left(rooms, (False, amount.nano)), bisect_left(rooms, (True, amount.nano))
+            else:
+                low, high = 0 if _may_name(wanted, capacity) else middle, middle
+            count = middle - low + len(rooms) - high
+            if found is None or (count, capacity) < found[:2]:
+                found = count, capacity, chain(range(low, middle), range(high, len(rooms)))
+        return found and (found[0], map(itemgetter(2), map(self._by_free[found[1]].__getitem__, found[2])))
 
     def has_room(self, name: str, wanted: Wanted) -> bool:
         for room in self._rooms.get(name, ()):  # noqa: SIM110 - twice as fast as any()
@@ -106,7 +147,8 @@ class Place:
 
     ``clean`` is the free capacity on devices without a lock, ``keys`` that on locked devices, by lock.
     A device is in ``keys`` once more for each preferred value of its holders: see :func:`with_preferred`.
-    ``locked`` is the number of devices by lock, and ``total`` the capacity if all devices were free."""
+    ``locked`` is the number of devices by lock, and ``total`` the capacity if all devices were free.
+    ``tainted`` has the taints of each device with more than the fence, and whether it is clean."""
 
     node: str
     extractors: ExtractorSet
@@ -117,6 +159,7 @@ class Place:
     total: Room
     clean_devices: int = 0
     stock: Stock | None = field(default=None, compare=False)
+    tainted: Sequence[tuple[Sequence[Taint], bool]] = ()
 
 
 @dataclass(slots=True)
@@ -141,7 +184,8 @@ class NodeIndex:
     """The places of all affinity pools with a matching device, and their sums.
 
     ``openings`` covers pools that belong to one node, ``tallies`` all pools. ``nodes`` are all nodes with a
-    matching device, and ``stocks`` are those devices.
+    matching device, and ``stocks`` are those devices. ``alike`` groups the pools by the size of their
+    devices, and by whether one is tainted. ``remote`` counts the pools of several nodes.
     """
 
     places: dict[tuple[str, str], Place] = field(default_factory=dict)
@@ -149,6 +193,10 @@ class NodeIndex:
     tallies: dict[ExtractorSet, Tally] = field(default_factory=dict)
     nodes: NodeRooms = field(default_factory=NodeRooms)
     stocks: dict[str, list[Stock]] = field(default_factory=dict, compare=False)
+    alike: dict[tuple[frozenset[tuple[str, tuple[int, bool]]], bool], set[tuple[str, str]]] = field(
+        default_factory=dict
+    )
+    remote: int = 0
 
     def put(self, pool: tuple[str, str], place: Place | None) -> None:
         """Replace the place of a pool; ``None`` removes it."""
@@ -162,6 +210,8 @@ class NodeIndex:
         if place is not None and before == place:
             self.places[pool] = place
             return
+        if not (before and place and before.total == place.total and before.tainted == place.tainted):
+            self._regroup(pool, before, place)
         if before is not None:
             _remove(self, before)
             del self.places[pool]
@@ -169,12 +219,13 @@ class NodeIndex:
             _add(self, place)
             self.places[pool] = place
 
-    def keeps_clean(self, share: float, taken: int) -> bool:
-        """Whether this share of the devices is still clean after ``taken`` more are locked."""
-        devices = sum(tally.devices for tally in self.tallies.values())
-        return (
-            devices > 0 and (sum(tally.clean for tally in self.tallies.values()) - taken) / devices >= share
-        )
+    def _regroup(self, pool: tuple[str, str], before: Place | None, after: Place | None) -> None:
+        if before is not None:
+            self.alike[key := (frozenset(before.total.items()), bool(before.tainted))].remove(pool)
+            if not self.alike[key]:
+                del self.alike[key]
+        if after is not None:
+            self.alike.setdefault((frozenset(after.total.items()), bool(after.tainted)), set()).add(pool)
 
     def could_serve(self, wanted: Wanted, pools: Iterable[tuple[str, str]]) -> bool:
         """Whether a request may fit on a free device of these pools."""
@@ -189,6 +240,7 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
     clean: Room | None = None
     total: Room = {}
     states: list[Occupancy] = []
+    tainted: list[tuple[Sequence[Taint], bool]] = []
     published: object = None
     driver, name, occupancy_of = pool.driver, pool.name, ledger.occupancy
     for device in pool.devices:
@@ -201,6 +253,8 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
             total = _larger(total, whole) if devices > 1 else whole
         occupancy = occupancy_of((driver, name, device.device.name))
         states.append(occupancy)
+        if len(device.taints) > device.fenced and (taints := [t for t in device.taints if t.blocks_operator]):
+            tainted.append((taints, occupancy.state is LockState.CLEAN))
         if occupancy.state is LockState.CLEAN:
             clean = whole if clean is None else _larger(clean, whole)
             clean_devices += 1
@@ -214,7 +268,8 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
                     for entry in (with_preferred(occupancy.keys, pair) for pair in occupancy.preferred()):
                         keys[entry] = _larger(keys.get(entry, left), left)
     node, stock = pool.node_name, Stock(pool, matching, states) if pool.node_name else None
-    return Place(node, (driver, pool.extractors), keys, clean, devices, locked, total, clean_devices, stock)
+    extractors = driver, pool.extractors
+    return Place(node, extractors, keys, clean, devices, locked, total, clean_devices, stock, tainted or ())
 
 
 def with_preferred(lock: KeyMap, preferred: tuple[str, str]) -> KeyMap:
@@ -249,6 +304,7 @@ def _add(here: NodeIndex, place: Place) -> None:
         tally.clean += place.clean_devices
         tally.locked.update(place.locked)
     if not place.node:
+        here.remote += 1
         return
     here.nodes.add(place.node, _NOTHING)
     if place.clean is None and not place.keys:
@@ -269,6 +325,7 @@ def _remove(here: NodeIndex, place: Place) -> None:
         if not tally.devices:
             del here.tallies[place.extractors]
     if not place.node:
+        here.remote -= 1
         return
     here.nodes.remove(place.node, _NOTHING)
     if place.clean is None and not place.keys:

@@ -20,6 +20,7 @@ from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.breaches import Breaches
 from sharing_affinity.engine.state.device_index import DeviceIndex
+from sharing_affinity.engine.state.fill import Fill
 from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.pool_cache import PoolCache, Refreshed
 from sharing_affinity.engine.state.withdrawals import Withdrawals
@@ -42,9 +43,10 @@ class PoolTracker:
         device_index: DeviceIndex,
         claims: Mapping[ClaimKey, Claim],
         assumptions: Assumptions,
+        fill: Fill,
     ) -> None:
         self._pool_cache, self._holders, self._device_index = pool_cache, holders, device_index
-        self._claims, self._assumptions = claims, assumptions
+        self._claims, self._assumptions, self._fill = claims, assumptions, fill
         self.pools = pool_cache.pools
         self.breaches = Breaches(pool_cache, options.cool_down)
         self.withdrawals = Withdrawals(self.pools, holders.ledger)
@@ -128,6 +130,8 @@ class PoolTracker:
         """Update the state that depends on a pool."""
         before, after = pool.before, pool.after
         self._device_index.pool_changed(pool.id)
+        for version in filter(None, (before, after)):
+            self._fill.devices_changed(version.node_name)
         self.withdrawals.changed(pool.id)
         if before is None or after is None or _judged_by(before) != _judged_by(after):
             for uid in self._holders.ledger.claims_in(pool.id):
@@ -142,8 +146,10 @@ class PoolTracker:
 
     def touch(self, devices: frozenset[DeviceId]) -> frozenset[DeviceId]:
         for pool_id in {device[:2] for device in devices}:
-            if pool_id not in self.pools or self.pools[pool_id].affinity:  # the index locates no others
+            pool = self.pools.get(pool_id)
+            if pool is None or pool.affinity:  # the index locates no others
                 self._device_index.pool_touched(pool_id)
+                self._fill.devices_changed(pool.node_name if pool is not None else "")
                 self.withdrawals.changed(pool_id)
         return devices
 

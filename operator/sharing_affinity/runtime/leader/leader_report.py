@@ -67,6 +67,7 @@ def encode(
         "packing": options.packing,
         "cleanReserve": options.clean_reserve,
         "mostAllocated": options.most_allocated,
+        "leastStranded": options.least_stranded,
         "lockPreemption": options.lock_preemption,
         "closeAfterSeconds": options.close_after,
         "closedShare": options.closed_share,
@@ -109,9 +110,12 @@ def decode(raw: Mapping[str, Any]) -> Leader:
                 close_after=float(report.data["closeAfterSeconds"]),
                 closed_share=float(report.data["closedShare"]),
             )
-        # A version that does not report the limit of spreading has none.
+        # A version that does not report one of these settings does not have it.
         options = replace(
-            options, spread_devices=report.integer("spreadDevices"), repack=report.flag("repack")
+            options,
+            spread_devices=report.integer("spreadDevices"),
+            repack=report.flag("repack"),
+            least_stranded=report.flag("leastStranded"),
         )
         options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))
         options = replace(options, grace=float(report.data.get("graceSeconds", options.grace)))

@@ -27,8 +27,8 @@ def test_packing_wins_among_nodes_that_the_pod_likes_equally():
     assert locked_on_first().land("web", **prefers_node(HOST, "n000", "n001")) == ["n000"]
 
 
-def test_free_cpu_decides_among_nodes_with_the_lock():
-    w = locked_on_first()
+def test_with_least_allocated_free_cpu_decides_among_nodes_with_the_lock():
+    w = locked_on_first(least_stranded=False)
     w.land("web", nodeSelector={HOST: "n002"})
     assert w.land("web") == ["n002"]
 
@@ -128,12 +128,15 @@ def test_spreading_leaves_the_clean_devices_that_pending_pods_need(values, repli
     assert len(set(w.land("web", 3, replica=True))) == nodes
 
 
-def test_spreading_leaves_the_only_device_that_a_pending_pod_can_use():
-    w = Zones(6)
+@pytest.mark.parametrize(
+    ("least_stranded", "nodes"), [(False, ["n000", "n004", "n003"]), (True, ["n003", "n000", "n004"])]
+)
+def test_spreading_leaves_the_only_device_that_a_pending_pod_can_use(least_stranded, nodes):
+    w = Zones(6, least_stranded=least_stranded)
     w.land("other", subnet="B", nodeSelector={HOST: "n002"})
     pinned = w.pod("pinned", subnet="C", nodeSelector={HOST: "n002"})
     w.land("other", subnet="B", nodeSelector={HOST: "n003"}, **o.cpu("8"))
-    assert w.land("web", 3, replica=True) == ["n000", "n004", "n003"]
+    assert w.land("web", 3, replica=True) == nodes
     assert w.decide(pinned).node == "n002"
 
 

@@ -1,0 +1,80 @@
+"""The reserve of clean devices, which spreading and preferred keys must leave to other settings.
+
+Only devices that the pod could get count. The index has sums over all matching devices, so the others are
+subtracted: those on nodes that exclude the pod, and those that are tainted or too small.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final
+
+from sharing_affinity.api import Node, Pod, RequestSpec
+from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.engine.placement.node_order import allowed_nodes
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.node_index import NodeIndex, Place, has_room
+from sharing_affinity.nodes import static_reason
+
+_FEW: Final = 100
+"""If a pod names at most this many nodes, they are counted one by one."""
+
+
+@dataclass(frozen=True)
+class _Exclusion:
+    """Groups the nodes that exclude a pod, and all pods with the same rules."""
+
+    selector: frozenset[tuple[str, str]]
+    affinity: NodeSelector | None
+    tolerations: tuple[PodToleration, ...]
+    features: frozenset[str]
+    pod: Pod = field(compare=False)
+
+    def group_of(self, node: Node) -> bool | None:
+        return None if static_reason(self.pod, node) is None else True
+
+
+def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex, taken: int) -> bool:
+    """Whether the reserve of a request's devices stays after ``taken`` more are locked."""
+    only, _ = allowed_nodes(state, pod, ())
+    if only is not None and len(only) <= _FEW and not where.remote:
+        known = (name for name in only if name in state.nodes)
+        places = _places(where, (name for name in known if static_reason(pod, state.nodes[name]) is None))
+        usable = [_usable(place, spec) for _, place in places]
+        devices, clean = sum(count for count, _ in usable), sum(count for _, count in usable)
+    else:
+        devices, clean = _without_unusable(state, pod, spec, where)
+    return devices > 0 and (clean - taken) / devices >= state.options.clean_reserve
+
+
+def _without_unusable(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex) -> tuple[int, int]:
+    rules = frozenset(pod.node_selector.items()), pod.node_affinity, pod.tolerations, pod.features
+    excluding = state.surroundings.census.groups.by(_Exclusion(*rules, pod)).get(True, ())
+    barred = dict(_places(where, excluding))
+    devices = sum(t.devices for t in where.tallies.values()) - sum([p.devices for p in barred.values()])
+    clean = sum(t.clean for t in where.tallies.values()) - sum([p.clean_devices for p in barred.values()])
+    for (total, tainted), pools in where.alike.items():
+        if tainted or not has_room(dict(total), spec.capacity):
+            for place in map(where.places.__getitem__, pools - barred.keys()):
+                usable, usable_clean = _usable(place, spec)
+                devices, clean = devices - place.devices + usable, clean - place.clean_devices + usable_clean
+    return devices, clean
+
+
+def _places(where: NodeIndex, nodes: Iterable[str]) -> Iterator[tuple[tuple[str, str], Place]]:
+    pools = [(s.pool.driver, s.pool.name) for name in where.nodes.among(nodes) for s in where.stocks[name]]
+    return zip(pools, map(where.places.__getitem__, pools), strict=True)
+
+
+def _usable(place: Place, spec: RequestSpec) -> tuple[int, int]:
+    """The number of a pool's devices that a request could get, and how many of them are clean."""
+    if not has_room(place.total, spec.capacity):
+        return 0, 0
+    repelling = [
+        is_clean
+        for taints, is_clean in place.tainted
+        if not all(any(own.tolerates(taint) for own in spec.tolerations) for taint in taints)
+    ]
+    return place.devices - len(repelling), place.clean_devices - sum(repelling)
