@@ -17,6 +17,7 @@ from sharing_affinity.api.classes import (
     read_selectors,
 )
 from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.frozen import constructor
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.quantity import Quantity
 from sharing_affinity.api.reader import Reader, once, shared
@@ -143,6 +144,11 @@ class Claim:
         return self.meta.key
 
 
+_new_claim: Final = constructor(Claim)
+_new_allocation: Final = constructor(Allocation)
+_new_result: Final = constructor(AllocationResult)
+
+
 def parse_claim(raw: object) -> Claim:
     """A ResourceClaim v1. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, "ResourceClaim")
@@ -151,7 +157,7 @@ def parse_claim(raw: object) -> Claim:
     annotations = metadata.text_map("annotations")
     text = annotations.get(names.RECORD_ANNOTATION)
     strategy = metadata.obj("labels").data.get(names.STRATEGY_LABEL, names.CAN_SET_LOCK)
-    return Claim(
+    return _new_claim(
         meta=read_meta(root),
         owner_pod=_owner_pod(metadata),
         requests=spec.requests,
@@ -311,7 +317,7 @@ def _allocation(reader: Reader) -> Allocation:
     results = tuple(devices.each("results"))
     configs = devices.many("config", _read_config)
     selector = reader.maybe("nodeSelector")
-    return Allocation(
+    return _new_allocation(
         results=tuple(map(_result, results)),
         configs=tuple(config for config, _ in configs),
         node_selector=_read_selector(selector) if selector is not None else None,
@@ -349,7 +355,7 @@ _read_consumed: Final = once(_consumed, only={"consumedCapacity": None})
 
 
 def _result(reader: Reader) -> AllocationResult:
-    return AllocationResult(
+    return _new_result(
         request=sys.intern(reader.text("request")),
         driver=sys.intern(reader.text("driver", None)),
         pool=sys.intern(reader.text("pool", None)),

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from sharing_affinity.api.frozen import constructor
 from sharing_affinity.api.reader import Reader, once, shared
 
 
@@ -29,6 +30,9 @@ class ObjectMeta:
         object.__setattr__(self, "key", (self.namespace, self.name))
 
 
+_new_meta: Final = constructor(ObjectMeta)
+
+
 def _labels(metadata: Reader) -> Mapping[str, str]:
     return {shared(str(key)): shared(value) for key, value in metadata.text_map("labels").items()}
 
@@ -38,7 +42,7 @@ read_labels: Final = once(_labels, only={"labels": None})
 
 def read_meta(root: Reader) -> ObjectMeta:
     meta = root.obj("metadata")
-    return ObjectMeta(
+    return _new_meta(
         namespace=sys.intern(meta.text("namespace")),
         name=meta.text("name", None),
         uid=meta.text("uid"),

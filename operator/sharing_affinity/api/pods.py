@@ -9,6 +9,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import lru_cache
+from operator import attrgetter, is_
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import names
@@ -21,6 +23,7 @@ from sharing_affinity.api.affinity import (
     read_required_terms,
     read_spread,
 )
+from sharing_affinity.api.frozen import constructor
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.node_features import read_needed
@@ -29,13 +32,13 @@ from sharing_affinity.api.plans import StoredPlan, read_plan
 from sharing_affinity.api.reader import Fields, Reader, once, parse_time, shared
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
 from sharing_affinity.api.refusals import Refusal, read_refusal
-from sharing_affinity.api.replicas import NO_REPLICA, Replica, read_replica
-from sharing_affinity.api.resources import Amounts, PodResources, read_resources
+from sharing_affinity.api.replicas import NO_REPLICA, Container, Replica, read_containers, read_replica
+from sharing_affinity.api.resources import RESIZE_PENDING, Amounts, PodResources, read_resources
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector
-from sharing_affinity.api.storage import NO_STORAGE, PodStorage, read_pod_storage
+from sharing_affinity.api.storage import NO_STORAGE, SOURCES, PodStorage, read_pod_storage
 
 _REPLICATING: Final = {("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("v1", "ReplicationController")}
-_MAY_MOVE: Final = {
+MAY_MOVE: Final = {
     names.DO_NOT_MOVE_ANNOTATION: "false",
     "karpenter.sh/do-not-disrupt": "false",
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
@@ -139,69 +142,147 @@ class Pod:
         return self.phase in ("Succeeded", "Failed")
 
 
+_new_pod: Final = constructor(Pod)
+_new_claim: Final = constructor(PodClaim)
+
+
 def parse_pod(raw: object) -> Pod:
     """A v1 Pod. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, "Pod")
     spec, status, metadata = root.obj("spec"), root.obj("status"), root.obj("metadata")
     unsupported: list[str] = []
-    scheduled, refusal, plan, told, ready, evicted = _conditions(status)
+    scheduled, refusal, plan, told, ready, evicted, resizes = _conditions(status)
     labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
-    resources, counts, host_ports, features = _read_containers(root)
-    node_selector, tolerations = _read_node_rules(spec)
-    affinity = _read_affinity(spec, labels)
-    controller, owner_uid = _controller(metadata)
-    annotations = metadata.obj("annotations").data if owner_uid else {}
-    return Pod(
+    common = _read_common(_common_part(metadata, spec, status, resizes))
+    resources, affinity = common.resources, _read_affinity(spec, labels)
+    annotations = metadata.obj("annotations").data if common.owner_uid else {}
+    volumes, storage = _volumes(spec)
+    return _new_pod(
         meta=read_meta(root),
         labels=labels,
         node_name=node,
         nominated_node=status.text("nominatedNodeName"),
-        scheduler=sys.intern(spec.text("schedulerName") or names.DEFAULT_SCHEDULER),
-        priority=spec.integer("priority"),
+        scheduler=common.scheduler,
+        priority=common.priority,
         phase=sys.intern(status.text("phase")),
-        gates=spec.many("schedulingGates", lambda r: r.text("name")),
+        gates=common.gates,
         claims=_pod_claims(spec, status, unsupported),
-        node_selector=node_selector,
+        node_selector=common.node_selector,
         node_affinity=affinity.nodes,
-        tolerations=tolerations,
+        tolerations=common.tolerations,
         requests=resources.requests,
-        host_ports=host_ports,
+        host_ports=common.host_ports,
         pod_affinity=affinity.attracting,
         pod_anti_affinity=affinity.repelling,
         spread=affinity.spread,
-        volumes=tuple(
-            r.obj("persistentVolumeClaim").text("claimName")
-            for r in spec.each("volumes")
-            if r.has("persistentVolumeClaim")
-        ),
-        preempts=spec.text("preemptionPolicy") != "Never",
-        group=_pod_group(spec),
+        volumes=volumes,
+        preempts=common.preempts,
+        group=common.group,
         scheduled=scheduled,
         refusal=refusal,
         unsupported=tuple(unsupported),
         preferences=affinity.preferences,
-        storage=read_pod_storage(spec),
-        features=features,
+        storage=storage,
+        features=common.features,
         scored_requests=resources.scored_bound if node else resources.scored_pending,
-        owner=controller if owner_uid else "",
+        owner=common.controller if common.owner_uid else "",
         started=shared(status.text("startTime")),
-        counts=counts,
-        controller=controller,
-        ends=spec.text("restartPolicy") in ("Never", "OnFailure") or spec.has("activeDeadlineSeconds"),
-        grace=spec.integer("terminationGracePeriodSeconds", 30),
+        counts=common.counts,
+        controller=common.controller,
+        ends=common.ends,
+        grace=common.grace,
         plan=plan,
         told=told,
         ready=ready,
         evicted=evicted,
-        owner_uid=owner_uid,
+        owner_uid=common.owner_uid,
         stays=bool(annotations) and forbids_moves(annotations),
-        replica=read_replica(root) if controller and spec.has("resourceClaims") else NO_REPLICA,
+        replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
         starting_since=_bound_at(status) if node and status.data.get("phase") == "Pending" else None,
     )
 
 
+class _Common(NamedTuple):
+    """The part of a view that the replicas of a workload have in common."""
+
+    resources: PodResources
+    counts: tuple[PodResources, PodResources] | None
+    host_ports: tuple[HostPort, ...]
+    features: frozenset[str]
+    node_selector: Mapping[str, str]
+    tolerations: tuple[PodToleration, ...]
+    controller: str
+    owner_uid: str
+    scheduler: str
+    priority: int
+    gates: tuple[str, ...]
+    preempts: bool
+    group: str
+    ends: bool
+    grace: int
+    containers: tuple[Container, ...] | None
+    """Only for a pod with claims and a controller."""
+
+
+_OWN_SPEC: Final = ("nodeName", "hostname", "volumes", "affinity", "topologySpreadConstraints")
+_OWN_STATUS: Final = ("phase", "nominatedNodeName", "startTime", "resourceClaimStatuses")
+"""Fields in which replicas may differ. `_common` does not get them."""
+
+
+def _common_part(metadata: Reader, spec: Reader, status: Reader, resizes: list[object]) -> Reader:
+    """Reduce a pod to what `_common` reads. From the operator's watch, replicas are then equal."""
+    wanted, reported = dict(spec.data), {**status.data, "conditions": resizes}
+    for field in _OWN_SPEC:
+        wanted.pop(field, None)
+    for field in _OWN_STATUS:
+        reported.pop(field, None)
+    owned = {
+        "namespace": metadata.data.get("namespace"),
+        "ownerReferences": metadata.data.get("ownerReferences"),
+    }
+    return Reader({"metadata": owned, "spec": wanted, "status": reported}, "", spec.document)
+
+
+def _common(part: Reader) -> _Common:
+    spec = part.obj("spec")
+    resources, counts, host_ports, features = _read_containers(part)
+    node_selector, tolerations = _read_node_rules(spec)
+    controller, owner_uid = _controller(part.obj("metadata"))
+    return _Common(
+        resources=resources,
+        counts=counts,
+        host_ports=host_ports,
+        features=features,
+        node_selector=node_selector,
+        tolerations=tolerations,
+        controller=controller,
+        owner_uid=owner_uid,
+        scheduler=sys.intern(spec.text("schedulerName") or names.DEFAULT_SCHEDULER),
+        priority=spec.integer("priority"),
+        gates=spec.many("schedulingGates", lambda r: r.text("name")),
+        preempts=spec.text("preemptionPolicy") != "Never",
+        group=_pod_group(spec),
+        ends=spec.text("restartPolicy") in ("Never", "OnFailure") or spec.has("activeDeadlineSeconds"),
+        grace=spec.integer("terminationGracePeriodSeconds", 30),
+        containers=read_containers(spec) if controller and spec.has("resourceClaims") else None,
+    )
+
+
+_read_common: Final = once(_common)
+
+
+def _volumes(spec: Reader) -> tuple[tuple[str, ...], PodStorage]:
+    """Read the names of the PersistentVolumeClaims, and the other volumes that matter."""
+    claims, others = [], False
+    for volume in spec.each("volumes"):
+        if volume.has("persistentVolumeClaim"):
+            claims.append(volume.obj("persistentVolumeClaim").text("claimName"))
+        others = others or not SOURCES.isdisjoint(volume.data)
+    return tuple(claims), read_pod_storage(spec) if others else NO_STORAGE
+
+
 def forbids_moves(annotations: Mapping[str, object]) -> bool:
-    return any(annotations.get(key, may) != may for key, may in _MAY_MOVE.items())
+    return any(annotations.get(key, may) != may for key, may in MAY_MOVE.items())
 
 
 def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:
@@ -216,8 +297,9 @@ def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:
 _SHARED: Final = (
     "labels", "requests", "scored_requests", "features", "tolerations", "node_selector", "node_affinity",
     "pod_affinity", "pod_anti_affinity", "spread", "preferences", "owner", "started", "controller",
-    "owner_uid", "replica",
+    "owner_uid",
 )  # fmt: skip
+_shared_parts: Final = attrgetter(*_SHARED, "replica.containers")
 
 
 def with_parts_of(before: Pod, pod: Pod) -> Pod:
@@ -225,8 +307,10 @@ def with_parts_of(before: Pod, pod: Pod) -> Pod:
 
     Its replicas share these, also when the cache of `once` has long dropped them.
     """
+    if all(map(is_, _shared_parts(before), _shared_parts(pod))):
+        return pod
     kept = {}
-    for name in _SHARED:
+    for name in (*_SHARED, "replica"):
         old, new = getattr(before, name), getattr(pod, name)
         if old is not new and old == new:
             kept[name] = old
@@ -240,7 +324,24 @@ def _containers(
     resources = newer = read_resources(spec, status)
     if spec.has("overhead") or spec.has("resources"):
         newer = read_resources(spec, status, V1_38)
-    return resources, None if newer == resources else (resources, newer), _host_ports(spec), read_needed(spec)
+    counts = None if newer == resources else (resources, newer)
+    if len(resources.requests) <= _FEW_RESOURCES:
+        requests, pending, bound = resources
+        resources = _resources(tuple(requests.items()), pending, bound)
+    return resources, counts, _host_ports(spec), read_needed(spec) or _NO_FEATURES
+
+
+_NO_FEATURES: Final[frozenset[str]] = frozenset()
+_FEW_RESOURCES: Final = 16
+"""Bounds the size of an entry in the cache of `_resources`."""
+
+
+@lru_cache(maxsize=1024)
+def _resources(
+    requests: tuple[tuple[str, int], ...], pending: tuple[int, int], bound: tuple[int, int]
+) -> PodResources:
+    """Return one object for equal resources. So `with_parts_of` need not copy a pod that has started."""
+    return PodResources(dict(requests), pending, pending if bound == pending else bound)
 
 
 _CONTAINER: Final[Fields] = {
@@ -257,7 +358,7 @@ _read_containers: Final = once(
         "spec": {
             **dict.fromkeys(("containers", "initContainers", "ephemeralContainers"), _CONTAINER),
             **dict.fromkeys(("resources", "overhead", "hostNetwork", "hostUsers", "podNetwork")),
-            "securityContext": {"seccompProfile": None},
+            "securityContext": _CONTAINER["securityContext"],
         },
         "status": {
             **dict.fromkeys(("containerStatuses", "initContainerStatuses"), _SIZE),
@@ -283,15 +384,24 @@ class _Affinity(NamedTuple):
     preferences: Preferences
 
 
+_NO_AFFINITY: Final = _Affinity(None, (), (), (), NO_PREFERENCES)
+
+
 def _read_affinity(spec: Reader, labels: Mapping[str, str]) -> _Affinity:
+    if not spec.has("affinity") and not spec.has("topologySpreadConstraints"):
+        return _NO_AFFINITY
     part = {key: spec.data[key] for key in ("affinity", "topologySpreadConstraints") if key in spec.data}
     # Labels matter only for matchLabelKeys and mismatchLabelKeys. Each pod of a StatefulSet has its own.
-    if part and "matchLabelKeys" in repr(part):
-        part["labels"] = labels
-    return _affinity(Reader(part, "spec", spec.document))
+    found = _without_labels(Reader(part, "spec", spec.document))
+    return found or _with_labels(Reader({**part, "labels": labels}, "spec", spec.document))
 
 
 @once
+def _without_labels(part: Reader) -> _Affinity | None:
+    """Read the rules, unless they depend on the labels of the pod."""
+    return None if "matchLabelKeys" in repr(part.data) else _affinity(part)
+
+
 def _affinity(part: Reader) -> _Affinity:
     affinity, labels = part.obj("affinity"), part.text_map("labels")
     required = affinity.obj("nodeAffinity").maybe("requiredDuringSchedulingIgnoredDuringExecution")
@@ -304,11 +414,17 @@ def _affinity(part: Reader) -> _Affinity:
     )
 
 
-def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None, bool, bool, bool]:
+_with_labels: Final = once(_affinity)
+
+
+def _conditions(
+    status: Reader,
+) -> tuple[bool, Refusal | None, StoredPlan | None, bool, bool, bool, list[object]]:
     scheduled, refusal, plan, told, evicted = False, None, None, False, False
     ready = not status.data.get("conditions")
+    resizes: list[object] = []
     for condition in status.each("conditions"):
-        kind = condition.data.get("type")
+        kind, reason = condition.text("type"), condition.text("reason")
         if kind == "PodScheduled":
             scheduled = condition.text("status") == "True"
             message = "" if scheduled else condition.text("message")
@@ -320,8 +436,10 @@ def _conditions(status: Reader) -> tuple[bool, Refusal | None, StoredPlan | None
         elif kind == "Ready":
             ready = condition.data.get("status") == "True"
         elif kind == "DisruptionTarget":
-            evicted = condition.data.get("reason") == "EvictionByEvictionAPI"
-    return scheduled, refusal, plan, told, ready, evicted
+            evicted = reason == "EvictionByEvictionAPI"
+        elif kind == RESIZE_PENDING:
+            resizes.append({"type": kind, "reason": reason})
+    return scheduled, refusal, plan, told, ready, evicted, resizes
 
 
 def _bound_at(status: Reader) -> float | None:
@@ -339,6 +457,8 @@ def _pod_group(spec: Reader) -> str:
 
 
 def _pod_claims(spec: Reader, status: Reader, unsupported: list[str]) -> tuple[PodClaim, ...]:
+    if not spec.has("resourceClaims") and not status.has("resourceClaimStatuses"):
+        return ()
     generated: dict[str, tuple[str, bool]] = {}
     for entry in status.each("resourceClaimStatuses"):
         generated[entry.text("name")] = (entry.text("resourceClaimName"), not entry.has("resourceClaimName"))
@@ -350,7 +470,7 @@ def _pod_claims(spec: Reader, status: Reader, unsupported: list[str]) -> tuple[P
         resolved, not_needed = generated.get(name, ("", False))
         if not direct and not template:
             unsupported.append(entry.path)
-        claims.append(PodClaim(name, direct or resolved, not direct, not direct and not_needed, template))
+        claims.append(_new_claim(name, direct or resolved, not direct, not direct and not_needed, template))
     return tuple(claims)
 
 

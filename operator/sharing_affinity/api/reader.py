@@ -56,10 +56,10 @@ class Reader:
     @classmethod
     def document_of(cls, raw: object, kind: str) -> Reader:
         """The root of a document. Its name is read first, so that all errors can contain it."""
-        if not isinstance(raw, Mapping):
+        if type(raw) is not dict and not isinstance(raw, Mapping):
             raise BadObject(kind, "", "", "$", f"is {_type(raw)}, not an object")
         metadata = raw.get("metadata")
-        metadata = metadata if isinstance(metadata, Mapping) else _NOTHING
+        metadata = metadata if type(metadata) is dict or isinstance(metadata, Mapping) else _NOTHING
         name, namespace = metadata.get("name"), metadata.get("namespace")
         document = (
             kind,
@@ -101,8 +101,8 @@ class Reader:
         value = self.data.get(key)
         if type(value) is str and value:
             return value
-        if value is None:
-            value = default
+        if value is None and default is not None:
+            return default
         if value is None or (default is None and value == ""):
             raise self.fail(key, "is missing")
         if not isinstance(value, str):
@@ -162,11 +162,13 @@ class Reader:
 
     def items(self, key: str) -> list[Any]:
         value = self.data.get(key)
+        if type(value) is list:
+            return value
         if value is None:
             return []
         if not isinstance(value, list | tuple):
             raise self.fail(key, f"is {_type(value)}, not a list")
-        return value if type(value) is list else list(value)
+        return list(value)
 
     def texts(self, key: str) -> tuple[str, ...]:
         values = self.items(key)

@@ -12,7 +12,7 @@ from those extracted now, the device is Unreconstructable until it is drained.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -97,14 +97,14 @@ def decode(text: str) -> Record | None:
 
 
 def _decode_result(entry: Any) -> RecordedResult | None:
-    if not isinstance(entry, Mapping):
+    if not isinstance(entry, dict):
         return None
     request, driver, pool, device, share = (
         entry.get(name, "") for name in ("request", "driver", "pool", "device", "shareID")
     )
     keys = entry.get("keys", {})
     if not all(isinstance(field, str) for field in (request, driver, pool, device, share)) or not isinstance(
-        keys, Mapping
+        keys, dict
     ):
         return None
     if not all(isinstance(k, str) and isinstance(v, str) for k, v in keys.items()):

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from typing import Final
 from zlib import crc32
 
+from sharing_affinity.api.frozen import constructor
+
 FOR_CLAIMS: Final = ("cannot allocate all claims", "resourceclaim")
 """Words of kube-scheduler if claims are among the reasons why it could not place a pod."""
 
@@ -30,10 +32,13 @@ class Refusal:
     """kube-scheduler has cleared the allocation of a claim in this attempt."""
 
 
+_new_refusal: Final = constructor(Refusal)
+
+
 def read_refusal(message: str) -> Refusal:
     """Read a message. Its part about preemption describes nodes without their victims, and does not count."""
     reasons = message.partition("preemption: ")[0]
-    return Refusal(
+    return _new_refusal(
         crc32(message.encode()),
         for_claims=any(words in reasons for words in FOR_CLAIMS),
         for_affinity="affinity rules" in reasons,

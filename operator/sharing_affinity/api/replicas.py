@@ -32,17 +32,24 @@ _LISTS: Final = ("initContainers", "containers")
 _CONTAINER: Final[Fields] = dict.fromkeys(("name", "image", "resources"))
 
 
-def read_replica(pod: Reader) -> Replica:
-    metadata, conditions = pod.obj("metadata"), pod.obj("status").each("conditions")
-    ready = (c for c in conditions if (c.data.get("type"), c.data.get("status")) == ("Ready", "True"))
+def read_replica(pod: Reader, containers: tuple[Container, ...] | None = None) -> Replica:
+    """Read a pod. ``containers`` is the result of `read_containers`, if the caller has it."""
+    metadata = pod.obj("metadata")
     annotations = metadata.obj("annotations").data
     return Replica(
-        _read_containers(pod.obj("spec")),
+        read_containers(pod.obj("spec")) if containers is None else containers,
         metadata.integer("generation") == 1 + metadata.has("deletionTimestamp"),  # a deletion counts too
-        next((shared(condition.text("lastTransitionTime")) for condition in ready), ""),
+        _ready_since(pod.obj("status")),
         annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
         _cost(str(annotations[DELETION_COST])) if DELETION_COST in annotations else None,
     )
+
+
+def _ready_since(status: Reader) -> str:
+    for condition in status.each("conditions"):
+        if condition.data.get("type") == "Ready" and condition.data.get("status") == "True":
+            return shared(condition.text("lastTransitionTime"))
+    return ""
 
 
 def _cost(text: str) -> int:
@@ -54,4 +61,4 @@ def _containers(spec: Reader) -> tuple[Container, ...]:
     return tuple(Container(c.text("name"), str(c.data.get("image")), stated_requests(c)) for c in listed)
 
 
-_read_containers: Final = once(_containers, "spec", only=dict.fromkeys(_LISTS, _CONTAINER))
+read_containers: Final = once(_containers, "spec", only=dict.fromkeys(_LISTS, _CONTAINER))

@@ -20,6 +20,8 @@ from sharing_affinity.api.reader import Reader
 Amounts = Mapping[str, int]
 """Resource name to amount: cpu in thousandths, others in units."""
 
+RESIZE_PENDING: Final = "PodResizePending"
+"""The only type of condition that changes the resources of a pod."""
 _NOTHING: Final[Amounts] = MappingProxyType({})
 _NO_STATUS: Final = Reader({}, "status", ("Pod", "", ""))
 _UNSTATED: Final = {"cpu": 100, "memory": 200 << 20}
@@ -63,7 +65,7 @@ def pod_requests(spec: Reader) -> dict[str, int]:
 def _requests(spec: Reader, status: Reader, unstated: Amounts, version: KubernetesVersion) -> Amounts:
     """Count containers and overhead. Pod-level requests replace those of the containers."""
     infeasible = any(
-        (c.text("type"), c.text("reason")) == ("PodResizePending", "Infeasible")
+        (c.text("type"), c.text("reason")) == (RESIZE_PENDING, "Infeasible")
         for c in status.each("conditions")
     )
     wanted = _NOTHING if infeasible else _sum(_containers(spec, stated_requests, unstated), _extra(status))

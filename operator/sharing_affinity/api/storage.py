@@ -26,7 +26,7 @@ _MIGRATED: Final = (
     ("cinder", "volumeID", "kubernetes.io/cinder", "cinder.csi.openstack.org"),
     ("portworxVolume", "volumeID", "kubernetes.io/portworx-volume", "pxd.portworx.com"),
 )
-_SOURCES: Final = frozenset({"ephemeral", "iscsi", "rbd", *(source for source, *_ in _MIGRATED)})
+SOURCES: Final = frozenset({"ephemeral", "iscsi", "rbd", *(source for source, *_ in _MIGRATED)})
 
 
 class Handle(NamedTuple):
@@ -56,7 +56,7 @@ NO_STORAGE: Final = PodStorage()
 
 
 def read_pod_storage(spec: Reader) -> PodStorage:
-    volumes = [volume for volume in spec.each("volumes") if not _SOURCES.isdisjoint(volume.data)]
+    volumes = [volume for volume in spec.each("volumes") if not SOURCES.isdisjoint(volume.data)]
     if not volumes:
         return NO_STORAGE
     return PodStorage(

@@ -1,0 +1,33 @@
+"""Builds frozen dataclasses quickly, for the views that are built for every event.
+
+The constructor of a frozen dataclass calls `object.__setattr__` for each field, which is slow. So a mutable
+twin with the same slots is filled by plain assignments. It then takes the frozen class, which Python allows
+between classes of equal layout. Callers only ever see a frozen instance.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import field, fields, make_dataclass
+from typing import Any, ParamSpec, TypeVar
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def constructor(frozen: Callable[P, T]) -> Callable[P, T]:
+    """Return a faster equivalent of calling a frozen dataclass. It must have slots and no base class."""
+    view: Any = frozen
+    complete = getattr(view, "__post_init__", None)
+
+    def freeze(draft: Any) -> None:
+        draft.__class__ = view
+        if complete is not None:
+            complete(draft)
+
+    same = [
+        (one.name, Any, field(default=one.default, default_factory=one.default_factory, init=one.init))
+        for one in fields(view)
+    ]
+    twin: Any = make_dataclass(view.__name__, same, namespace={"__post_init__": freeze}, slots=True)
+    return twin  # type: ignore[no-any-return]
