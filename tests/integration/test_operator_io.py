@@ -20,6 +20,7 @@ from typing import Any
 
 import pytest
 from harness import objects as o
+from harness import real_pods
 from harness.background import in_background
 from harness.faults import FaultProxy, Rule
 from harness.operator import FINALIZER, MERGE, RECORD, SYSTEM, account
@@ -27,6 +28,7 @@ from structlog.testing import capture_logs
 
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError as ClusterApiError
+from sharing_affinity.api import parse_pod
 from sharing_affinity.api.marks import GUARD_ENTRY, guard_for
 from sharing_affinity.api.record import Record, RecordedResult, decode
 from sharing_affinity.engine import ClaimWrite, Release
@@ -34,7 +36,7 @@ from sharing_affinity.runtime import preflight
 from sharing_affinity.runtime.kube import wire
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, Kind
+from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS, Kind
 from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
@@ -585,6 +587,30 @@ async def test_opaque_parameters_arrive_as_they_are(client: Client, claims: Clai
 
         raw = next(c.raw for c in seen if isinstance(c, Upsert) and c.raw["metadata"]["uid"] == uid)
         assert raw["spec"]["devices"]["config"][0]["opaque"]["parameters"] == PARAMETERS
+
+
+async def test_pods_arrive_with_the_fields_that_are_read_and_no_others(
+    control_plane: Cluster, client: Client, namespace: str
+) -> None:
+    kind = replace(PODS, within=namespace)
+
+    def create(index: int) -> Object:
+        pod = real_pods.created(3, index)
+        metadata = {key: pod["metadata"][key] for key in ("name", "labels", "annotations")}
+        # No scheduler has this name, so the pod stays as it is.
+        spec = pod["spec"] | {"serviceAccountName": "default", "schedulerName": "nobody"}
+        stored: Object = control_plane.request("POST", kind.path, {"metadata": metadata, "spec": spec})
+        return stored
+
+    stored = [create(0), create(1)]
+    async with collect(client, kind, page=1) as (feed, seen):
+        await until("the list", lambda: feed.synced)
+        stored.append(create(2))
+        await until("the event", lambda: sum(isinstance(change, Upsert) for change in seen) == 3)
+
+    delivered = [change.raw for change in seen if isinstance(change, Upsert)]
+    assert list(map(parse_pod, delivered)) == list(map(parse_pod, stored))
+    assert not any("env" in raw["spec"]["containers"][0] for raw in delivered)
 
 
 async def test_a_cut_watch_resumes_without_a_relist(

@@ -2,6 +2,8 @@
 
 The operator keeps every pod of the cluster, and reads a pod again for each of its events. So the parts that
 replicas have in common are read `once`, and their views share the result.
+
+The operator's watch decodes only the fields in `pod_fields`.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import json
 import ssl
-from collections.abc import AsyncGenerator, AsyncIterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, Final
 
@@ -73,6 +73,7 @@ class Client:
         body: Any = None,
         content_type: str = JSON,
         within: float | None = None,
+        decoder: Callable[[bytes], Any] = decode,
     ) -> Any:
         """Send a request with JSON in ``body`` and return the decoded answer.
 
@@ -84,7 +85,7 @@ class Client:
             method, path, data, params=params, content_type=content_type, within=within
         )
         try:
-            return decode(text) if text else None
+            return decoder(text) if text else None
         except ValueError as error:
             raise NoAnswerError(f"{method} {path}: the answer is not JSON: {error}") from error
 
@@ -155,7 +156,13 @@ class Client:
         )
 
     async def watch(
-        self, path: str, params: Mapping[str, str], *, silence: float, connect: float = 15.0
+        self,
+        path: str,
+        params: Mapping[str, str],
+        *,
+        silence: float,
+        connect: float = 15.0,
+        decoder: Callable[[bytes], Any] = decode,
     ) -> AsyncGenerator[dict[str, Any] | None, None]:
         """Yield the events of a watch in order, until the server ends it.
 
@@ -188,7 +195,7 @@ class Client:
                 raise error_of("watch", path, response.status, text, response.headers.get("Retry-After"))
             yield None
             async for line in _lines(response.content):
-                yield decode(line)
+                yield decoder(line)
         except TimeoutError as error:
             raise NoAnswerError(f"watch {path}: silent for {silence:.0f} s") from error
         except ValueError as error:

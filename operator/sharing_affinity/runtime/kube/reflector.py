@@ -37,6 +37,7 @@ import structlog
 from sharing_affinity.api import unseen
 from sharing_affinity.api.reader import shared
 from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.decoders import decoders
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.process.clock import elapsed
@@ -49,7 +50,10 @@ log = structlog.get_logger("reflector")
 
 @dataclass(frozen=True, slots=True)
 class Upsert:
-    """An object was added or changed. ``raw`` is JSON with ``kind`` and ``apiVersion``."""
+    """An object was added or changed. ``raw`` is JSON with ``kind`` and ``apiVersion``.
+
+    A pod has only the fields of `api.pod_fields`.
+    """
 
     raw: dict[str, Any]
 
@@ -233,6 +237,7 @@ class Reflector:
         self.silence, self.stale_after = silence, stale_after
         self._client, self._deliver, self._page = client, deliver, page
         self._random, self._clock = random, clock
+        self._decoders = decoders(kind)
         #: Everything up to this resourceVersion has been delivered.
         self.delivered = 0
         #: The server was away, and may have returned with an earlier state.
@@ -415,7 +420,7 @@ class Reflector:
         if self.kind.field_selector:
             params["fieldSelector"] = self.kind.field_selector
         begun = self._clock()
-        answer = await self._client.request("GET", self.kind.path, params=params)
+        answer = await self._read_page(params)
         # Until the server answers, the state is as complete as before.
         self.status.synced = False
         self.known.begin()
@@ -427,9 +432,7 @@ class Reflector:
                 self._heard()
                 if more := answer["metadata"].get("continue"):
                     # The server prepares the next page while this one is delivered.
-                    page = asyncio.ensure_future(
-                        self._client.request("GET", self.kind.path, params={**params, "continue": more})
-                    )
+                    page = asyncio.ensure_future(self._read_page({**params, "continue": more}))
                 for changes in _slices(self.known.page(answer.get("items") or [])):
                     changed = True
                     await self._deliver(self.kind, changes)
@@ -451,6 +454,9 @@ class Reflector:
             self.status.synced = True
         await self._list_done()
 
+    async def _read_page(self, params: dict[str, str]) -> Any:
+        return await self._client.request("GET", self.kind.path, params=params, decoder=self._decoders.page)
+
     async def _list_done(self) -> None:
         async with self._listed:
             self.status.lists += 1
@@ -466,7 +472,9 @@ class Reflector:
         }
         if self.kind.field_selector:
             params["fieldSelector"] = self.kind.field_selector
-        stream = self._client.watch(self.kind.path, params, silence=self.silence)
+        stream = self._client.watch(
+            self.kind.path, params, silence=self.silence, decoder=self._decoders.event
+        )
         async with aclosing(stream):
             async for event in stream:
                 self._heard()
