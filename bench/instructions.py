@@ -1,0 +1,151 @@
+"""Instructions for a pod with a claim, and for an event of another pod, counted by callgrind.
+
+    python -m bench instructions [--other FOLDER] [--replicas 10] [--python PYTHON] [--keep FOLDER]
+
+The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
+the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
+
+There are 100 nodes, and 20 of them have 8 shared NICs. A pod with a claim has seven events and one decision.
+Any other pod has eight events, from its creation to its deletion. All pods have real size, and belong to
+six workloads of each sort that the operator has not seen before.
+
+Targets, with `--other` at version 0.2.0: 0.7 for a pod, and 0.4 for an event. Exit code 1 when one is missed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from harness import objects, real_pods
+
+from bench.engine import VALUES, claim, device_slice, node_name
+from bench.operator import checkout
+
+Json = dict[str, Any]
+ROOT = Path(__file__).parents[1]
+NODES, WORKLOADS = 100, 6
+TARGETS = {"pod with a claim": 0.7, "event of another pod": 0.4}
+MARKS = """#include <valgrind/callgrind.h>
+void begin(void) { CALLGRIND_START_INSTRUMENTATION; CALLGRIND_ZERO_STATS; }
+void end(void) { CALLGRIND_DUMP_STATS; }
+"""
+"""Python starts without instrumentation, which is many times faster, and calls these around each step."""
+
+
+class Count(NamedTuple):
+    instructions: dict[str, float]
+    nodes: list[str]
+    """The nodes that the pods got."""
+
+
+def main(argv: Sequence[str]) -> int:
+    """Run it; 1 when a target is missed, 2 when it cannot run."""
+    parser = argparse.ArgumentParser(prog="python -m bench instructions", description=__doc__)
+    parser.add_argument("--other", type=checkout, metavar="FOLDER", help="compare with this checkout")
+    parser.add_argument("--replicas", type=int, default=10, choices=range(1, 101), metavar="1..100")
+    parser.add_argument("--python", default=sys.executable, help="run both checkouts with this Python")
+    parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the files for callgrind_annotate")
+    args = parser.parse_args(argv)
+    if missing := [program for program in ("valgrind", "cc") if not shutil.which(program)]:
+        remedy = "On Debian and Ubuntu, run: apt-get install valgrind gcc libc6-dev"
+        print(f"cannot count instructions: {' and '.join(missing)} not found. {remedy}", file=sys.stderr)
+        return 2
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        try:
+            compiler = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", str(folder / "marks.so")]
+            subprocess.run(compiler, input=MARKS, text=True, check=True)
+            (folder / "script.json").write_text(json.dumps(script(args.replicas)))
+            ours = count(ROOT, "this", folder, args)
+            theirs = count(args.other, "other", folder, args) if args.other else None
+        except subprocess.CalledProcessError as error:
+            print(f"cannot count instructions: {error.cmd[0]} failed, see above", file=sys.stderr)
+            return 2
+        if args.keep:
+            shutil.copytree(folder, args.keep, dirs_exist_ok=True)
+    return report(ours, theirs)
+
+
+def script(replicas: int) -> Json:
+    """List the events. The first steps are not counted: they compile CEL, and warm up the interpreter."""
+    counted = range(1, 1 + WORKLOADS)
+    return {
+        "warm": [list(cluster()), arrivals(0, 10), lives(100, 10)],
+        "pod with a claim": [arrivals(workload, replicas) for workload in counted],
+        "event of another pod": [lives(100 + workload, replicas) for workload in counted],
+    }
+
+
+def cluster() -> Iterator[tuple[str, Json]]:
+    yield "ADDED", objects.device_class()
+    for index, name in enumerate(map(node_name, range(NODES))):
+        yield "ADDED", objects.node(name, allocatable={"cpu": "64", "memory": "256Gi", "pods": "250"})
+        if index % 5 == 0:
+            yield "ADDED", objects.metadata_slice(pool=name)
+            yield "ADDED", device_slice(name)
+
+
+def arrivals(workload: int, replicas: int) -> list[tuple[str, Json]]:
+    """List the events of new pods with claims, until kube-scheduler has refused them."""
+    events = []
+    for index in range(replicas):
+        pod = real_pods.created(workload, index, claim=True)
+        name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
+        owner = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
+        raw = claim(f"{name}-nic", VALUES[workload % 3])
+        raw["metadata"] |= {
+            "annotations": {"resource.kubernetes.io/pod-claim-name": "nic"},
+            "ownerReferences": [owner],
+        }
+        events += [("ADDED", real_pods.managed(raw)), ("ADDED", pod), ("MODIFIED", real_pods.refused(pod))]
+    return events
+
+
+def lives(workload: int, replicas: int) -> list[tuple[str, Json]]:
+    nodes = (node_name((7 * workload + index) % NODES) for index in range(replicas))
+    return [event for index, node in enumerate(nodes) for event in real_pods.life(workload, index, node)]
+
+
+def count(code: Path, name: str, folder: Path, args: argparse.Namespace) -> Count:
+    """Play the script with the code of one checkout."""
+    tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
+    player = [args.python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
+    done = subprocess.run(
+        [*tool, f"--callgrind-out-file={folder / name}", *player],
+        env={**os.environ, "PYTHONPATH": str(code / "operator"), "PYTHONHASHSEED": "0"},
+        stdout=subprocess.PIPE,
+        check=True,
+    )
+    played = json.loads(done.stdout.splitlines()[-1])
+    totals = dict.fromkeys(TARGETS, 0)
+    for number, what in enumerate(played["dumps"], 1):
+        totals[what] += int(re.findall(r"^totals: (\d+)", (folder / f"{name}.{number}").read_text(), re.M)[0])
+    pods = WORKLOADS * args.replicas
+    if len(played["nodes"]) != pods:
+        raise SystemExit(f"{code} placed {len(played['nodes'])} of {pods} pods")
+    units = dict(zip(TARGETS, (pods, 8 * pods), strict=True))
+    return Count({what: total / units[what] for what, total in totals.items()}, played["nodes"])
+
+
+def report(ours: Count, theirs: Count | None) -> int:
+    missed = False
+    for what, target in TARGETS.items():
+        line = f"{what:21} {ours.instructions[what] / 1e6:7.3f} million instructions"
+        if theirs is not None:
+            ratio = ours.instructions[what] / theirs.instructions[what]
+            missed |= ratio > target
+            line += f", other {theirs.instructions[what] / 1e6:7.3f}, ratio {ratio:.3f} (target {target})"
+        print(line)
+    if theirs is not None:
+        print(f"the checkouts chose {'the same' if ours.nodes == theirs.nodes else 'different'} nodes")
+    return int(missed)
