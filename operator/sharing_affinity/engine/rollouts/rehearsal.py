@@ -103,5 +103,5 @@ class Rehearsal:
         if node is not None and pod.controller.startswith("DaemonSet/"):  # its affinity names one node
             pod = replace(pod, node_affinity=None)
         pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
-        claims = (replace(c, meta=replace(c.meta, uid=c.meta.uid + suffix)) for c in self._claims)
+        claims = (self._world.invent(claim, claim.meta.uid + suffix) for claim in self._claims)
         return Mover(pod, tuple(claims))

@@ -70,6 +70,11 @@ class WhatIf:
             self._undo.append(partial(ledger.drop, f"kept/{number}"))
             ledger.place(f"kept/{number}", holds)
 
+    def invent(self, claim: Claim, uid: str) -> Claim:
+        """Copy a claim under a new UID. No event deletes the copy, so its extractor failures end here."""
+        self._undo.append(partial(self._state.extractor_health.forget, uid))
+        return replace(claim, meta=replace(claim.meta, uid=uid))
+
     def assume(self, placed: Placed) -> None:
         self._undo += (partial(self._state.release_assumption, write.uid) for write in placed.writes)
         self._state.assume_placed(placed)

@@ -187,3 +187,12 @@ def test_a_node_group_adds_the_device():
     world.boot("n2", devices=1)
     world.wait(12)
     assert world.devices("web-new")
+
+
+def test_a_rehearsal_leaves_no_failure_of_an_extractor_behind():
+    world = full(each=3)
+    world.start("odd", None, claim={"configs": [o.config(o.nic(subnetID=[]))]})
+    assert remedies(world)
+    assert world.engine.slice_status("n0-meta").failures
+    world.end("odd")
+    assert not world.engine.slice_status("n0-meta").failures
