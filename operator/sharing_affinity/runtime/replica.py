@@ -45,7 +45,7 @@ from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.lease import Elector
-from sharing_affinity.runtime.process import clock
+from sharing_affinity.runtime.process import clock, memory
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.process.probes import Probes
 from sharing_affinity.runtime.reporting.conditions import PodConditions
@@ -323,7 +323,7 @@ class Replica:
         )
         self._run(templates.run(), "templates")
         self._run(mixed_keys.run(self.controller, self.elector, self.metrics), "mixed keys")
-        self._run(self._settle_memory(), "memory", ends=True)
+        self._run(self._settle_memory(), "memory")
         self._run(
             audit.run(
                 self.client,
@@ -372,12 +372,12 @@ class Replica:
         except Exception:
             log.exception("stopping failed", step=what)
 
-    def _run(self, work: Coroutine[Any, Any, Any], name: str, *, ends: bool = False) -> None:
+    def _run(self, work: Coroutine[Any, Any, Any], name: str) -> None:
         task = asyncio.create_task(work, name=name)
         self._tasks.append(task)
-        task.add_done_callback(lambda done: self._ended(done, ends))
+        task.add_done_callback(self._ended)
 
-    def _ended(self, task: asyncio.Task[Any], ends: bool) -> None:
+    def _ended(self, task: asyncio.Task[Any]) -> None:
         if task.cancelled() or self.failed.done():
             return
         error = task.exception()
@@ -385,7 +385,7 @@ class Replica:
             if not isinstance(error, RestoredError):
                 log.error("task failed", task=task.get_name(), exc_info=error)
             self.failed.set_exception(error)
-        elif not ends:
+        else:
             log.error("task ended", task=task.get_name())
             self.failed.set_exception(RuntimeError(f"{task.get_name()} ended"))
 
@@ -408,6 +408,7 @@ class Replica:
         finally:
             gc.freeze()
             gc.enable()
+        await memory.collect_garbage()
 
 
 def _explain(failed: asyncio.Future[None]) -> None:

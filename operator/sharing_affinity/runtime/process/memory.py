@@ -1,8 +1,11 @@
-"""The memory limit of the process, and the part of it for caches."""
+"""The memory limit of the process, the part of it for caches, and when to look for old garbage."""
 
 from __future__ import annotations
 
+import asyncio
+import gc
 import os
+import sys
 from pathlib import Path
 from typing import Final
 
@@ -10,6 +13,24 @@ _ROOT: Final = Path("/")
 _MOST: Final = 2 << 30
 """With more memory, larger caches are of no use."""
 _LEAST: Final = 32 << 20
+LOOK: Final = 600.0
+GROWTH: Final = 1.04
+"""Seconds between two looks at the number of objects, and the growth after which all garbage is collected."""
+
+
+async def collect_garbage() -> None:
+    """Collect fully whenever the process has grown, until cancelled.
+
+    The operator's own states have no reference cycles, but exceptions and libraries have. A full collection
+    stops all threads, so a process that does not grow gets none.
+    """
+    least = sys.getallocatedblocks()
+    while True:
+        await asyncio.sleep(LOOK)
+        if sys.getallocatedblocks() >= least * GROWTH:
+            gc.collect()
+            least = sys.getallocatedblocks()
+        least = min(least, sys.getallocatedblocks())
 
 
 def budget(root: Path = _ROOT) -> int:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+from harness.background import in_background
 
 from sharing_affinity.runtime.process import memory
 
@@ -51,3 +54,16 @@ def test_the_lowest_cgroup_limit_counts(
 def test_without_a_limit_physical_memory_counts(tmp_path: Path) -> None:
     assert memory.limit(tmp_path) > 64 * MIB
     assert 32 * MIB <= memory.budget(tmp_path) <= 512 * MIB
+
+
+async def test_old_garbage_is_collected_only_after_the_process_has_grown(monkeypatch):
+    blocks, collect = Mock(return_value=1000), Mock()
+    monkeypatch.setattr(memory, "sys", Mock(getallocatedblocks=blocks))
+    monkeypatch.setattr(memory, "gc", Mock(collect=collect))
+    counts = []
+    async with in_background(memory.collect_garbage()):
+        await asyncio.sleep(1)
+        for blocks.return_value in (1000, 1030, 1060, 1070, 500, 600):
+            await asyncio.sleep(memory.LOOK)
+            counts.append(collect.call_count)
+    assert counts == [0, 0, 1, 1, 1, 2]
