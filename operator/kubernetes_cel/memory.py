@@ -43,7 +43,10 @@ class _Group:
 
 @dataclass(slots=True, eq=False)
 class _Subject:
-    group: _Group
+    """It names its group by key, because a reference cycle would keep a dropped cache in memory."""
+
+    group: tuple[int, int]
+    order: OrderedDict[str, None]
     weight: int
     answers: dict[Any, Any] = field(default_factory=dict)
 
@@ -57,8 +60,8 @@ class Memory:
         self.lock = threading.Lock()
         self._groups: dict[tuple[int, int], _Group] = {}
 
-    def add(self, memo: dict[str, _Subject], text: str, weight: int) -> _Group:
-        """Make room for a subject, and count it in its group as the one used last."""
+    def add(self, memo: dict[str, _Subject], text: str, weight: int, answers: dict[Any, Any]) -> None:
+        """Make room for a subject, and store it in its group as the one used last."""
         while self.used and self.used + weight > self.limit:
             group = max(self._groups.values(), key=lambda group: group.weight)
             oldest = next(iter(group.order))
@@ -69,12 +72,12 @@ class Memory:
         group.order[text] = None
         group.weight += weight
         self.used += weight
-        return group
+        memo[text] = _Subject(key, group.order, weight, answers)
 
     def remove(self, text: str, subject: _Subject) -> None:
         """Count a subject no longer."""
-        del subject.group.order[text]
-        subject.group.weight -= subject.weight
+        del subject.order[text]
+        self._groups[subject.group].weight -= subject.weight
         self.used -= subject.weight
 
 
@@ -91,7 +94,7 @@ class Memo(Generic[Question, Answer]):
             found = self._subjects.get(subject)
             if found is None:
                 return None
-            found.group.order.move_to_end(subject)
+            found.order.move_to_end(subject)
             return found.answers.get(question)
 
     def put(self, subject: str, question: Question, answer: Answer, weight: int = 0) -> None:
@@ -106,4 +109,4 @@ class Memo(Generic[Question, Answer]):
             if question not in answers:
                 total += ANSWER + weight
             answers[question] = answer
-            self._subjects[subject] = _Subject(memory.add(self._subjects, subject, total), total, answers)
+            memory.add(self._subjects, subject, total, answers)

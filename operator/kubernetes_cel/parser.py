@@ -9,7 +9,7 @@ builder are loops, so deep nesting does not reach Python's recursion limit.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from lark import Token, Tree
 from lark.exceptions import LarkError, UnexpectedCharacters, UnexpectedInput, UnexpectedToken
@@ -144,19 +144,6 @@ class _Builder:
         self._source = source
         self._macros = macros
         self._next = 1
-        self._rules: dict[str, Callable[[list[Any]], _Build]] = {
-            "ternary": self._ternary,
-            "logical": self._logical,
-            "binary": self._binary,
-            "unary_op": self._unary,
-            "select": self._select,
-            "member_call": self._member_call,
-            "index": self._index,
-            "struct_lit": self._struct,
-            "call": self._call,
-            "list_lit": self._list,
-            "map_lit": self._map,
-        }
 
     def build(self, tree: _Tree) -> Expr:
         """The node of a tree, without recursion: a method's `yield subtree` comes back as its node."""
@@ -170,7 +157,7 @@ class _Builder:
             elif tree.data == "ident":
                 node = self._ident(tree.children)
             else:
-                pending.append(self._rules[tree.data](tree.children))
+                pending.append(_RULES[tree.data](self, tree.children))
             while True:
                 if not pending:
                     return node  # type: ignore[no-any-return]
@@ -388,3 +375,18 @@ def _balanced(function: str, terms: list[Expr], ids: list[int], low: int, high: 
     left = terms[middle] if middle == low else _balanced(function, terms, ids, low, middle - 1)
     right = terms[middle + 1] if middle == high else _balanced(function, terms, ids, middle + 1, high)
     return Call(ids[middle], function, None, [left, right])
+
+
+_RULES: Final[dict[str, Callable[[_Builder, list[Any]], _Build]]] = {
+    "ternary": _Builder._ternary,
+    "logical": _Builder._logical,
+    "binary": _Builder._binary,
+    "unary_op": _Builder._unary,
+    "select": _Builder._select,
+    "member_call": _Builder._member_call,
+    "index": _Builder._index,
+    "struct_lit": _Builder._struct,
+    "call": _Builder._call,
+    "list_lit": _Builder._list,
+    "map_lit": _Builder._map,
+}

@@ -8,6 +8,7 @@ from typing import Final
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.storage import CSINode
+from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.census import Census
 from sharing_affinity.nodes.topology import Neighbours
 from sharing_affinity.nodes.usage import Usage
@@ -48,7 +49,7 @@ class Population:
         nodes, usage = dict(self.nodes) if whole else {}, Usage()
         census = Census(usage, nodes, dict(self.census.namespaces))
         census.version = self.census.version
-        usage.followers.append(census.pod_counted)
+        usage.followers.append(weakly(census.pod_counted))
         storage = self.storage.fork(nodes, usage.volume_users)
         for index, name in enumerate(tuple(nodes), 1):
             for pod in self.usage.load(name).pods.values():

@@ -31,6 +31,7 @@ from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
+from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.preemption import Victims, ranked, victims_of
 
 NODES: Final = 200
@@ -66,7 +67,8 @@ class Planner:
     def __init__(
         self, attempt: Attempt, rests: Callable[[DeviceId, bool], bool], offset: int, nodes: int
     ) -> None:
-        self._attempt, self._state, self._pod = attempt.again(self._is_taken), attempt.state, attempt.pod
+        self._attempt = attempt.again(weakly(self._is_taken))
+        self._state, self._pod = attempt.state, attempt.pod
         self._rests, self._offset, self._compared = rests, offset, nodes
         self._searches, self._evicts = 0, False
         claims = attempt.pod_claims

@@ -30,7 +30,7 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterable, Iterator
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sized
 from dataclasses import dataclass, field
 from enum import Enum
 from itertools import chain
@@ -182,8 +182,13 @@ class PendingPods:
         self._leave_group(key)
         self._new[key] = None
         heapq.heappush(self._new_order, self._places[key])
+        if _is_bloated(self._new_order, self._new):  # a standby never takes a pod from it
+            self._new_order = sorted(self._places[new] for new in self._new)
         if self._backlog and key not in self._backlog:
             heapq.heappush(self._newcomers, self._places[key])
+            if _is_bloated(self._newcomers, self._new):
+                keys = {place[2] for place in self._newcomers} & self._new.keys()
+                self._newcomers = sorted(self._places[new] for new in keys)
 
     def keys(self) -> frozenset[PodKey]:
         return frozenset(self._places)
@@ -371,6 +376,9 @@ class PendingPods:
         self._push(self._woken, group.not_before, group)
         if not group.yields and (first := group.first()) is not None:
             heapq.heappush(self._woken_order, (first, self._serial, group))
+            if _is_bloated(self._woken_order, self._groups):
+                latest = {one[2]: one for one in sorted(self._woken_order, key=lambda one: one[1])}
+                self._woken_order = sorted(one for one in latest.values() if one[2].members)
 
     def _collect_due(self, now: float) -> None:
         while self._timers and self._timers[0][0] <= now:
@@ -396,6 +404,8 @@ class PendingPods:
         self._leave_group(key)
         group.members[key] = self._places[key]
         heapq.heappush(group.order, self._places[key])
+        if _is_bloated(group.order, group.members):
+            group.order = sorted(group.members.values())
         self._group_of[key] = group
         self.revision += group.lacks_node
 
@@ -434,3 +444,8 @@ class PendingPods:
                 self._serial += 1
                 heapq.heappush(self._ready, (first, self._serial, group))
         return None
+
+
+def _is_bloated(heap: Sized, present: Sized) -> bool:
+    """Whether most entries of a heap are outdated. Otherwise they go only when they reach its top."""
+    return len(heap) > 2 * len(present)

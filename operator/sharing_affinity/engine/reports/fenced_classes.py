@@ -54,6 +54,11 @@ class FencedClasses:
                 search.match = self._match(selectors, search, changed)
             elif search.match is None or self._fenced.get(search.match.id) is not search.match:
                 search.match = self._match(selectors, search, self._fenced.values())
+        if known.keys() - self._searches.keys():
+            self._selectors = Selectors()  # without the programs of former classes
+        drivers = {driver for driver, _ in self._fenced}
+        for search in self._searches.values():
+            search.ruled_out = {driver: out for driver, out in search.ruled_out.items() if driver in drivers}
         self._found = frozenset(c.meta.name for c in classes if self._searches[c.selectors].match is not None)
         return self._found
 

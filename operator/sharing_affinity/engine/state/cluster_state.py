@@ -59,6 +59,7 @@ from sharing_affinity.engine.state.versions import Versions
 from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey, PoolId
 from sharing_affinity.engine.workloads import objects
 from sharing_affinity.engine.workloads.reader import Workloads
+from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.population import Population
 
 
@@ -70,11 +71,11 @@ class ClusterState:
     ) -> None:
         self.options = options
         memory = Memory(options.memory // 2)
-        self.extractions = extractions or ExtractionQueue(memory)
+        self.extractions = queue = extractions or ExtractionQueue(memory)
         self.versions = Versions()
         self.classes: dict[str, DeviceClass] = {}
         self.claims: dict[ClaimKey, Claim] = {}
-        self.pool_cache = PoolCache(options, lambda text: self.extractions.evaluator.estimate(text))
+        self.pool_cache = PoolCache(options, lambda text: queue.evaluator.estimate(text))
         self.pools = self.pool_cache.pools
         self.extractor_health = ExtractorHealth()
         self.holders = Holders(self.pools, self.extractions, self.extractor_health)
@@ -171,10 +172,12 @@ class ClusterState:
         self._node_groups = NodeGroupTracker()
         self.node_groups, self.placeholders = self._node_groups.groups, self._node_groups.placeholders
 
-        pools = self._pools
+        nodes, pools = self._nodes, self._pools
         self.routes = {
-            "Node": Route(parse_node, self._nodes.apply, lambda key, _: self._nodes.remove(key[1])),
-            "DeviceClass": Route(parse_class, self._apply_class, _by_name(self._remove_class)),
+            "Node": Route(parse_node, nodes.apply, lambda key, _: nodes.remove(key[1])),
+            "DeviceClass": Route(
+                parse_class, weakly(self._apply_class), _by_name(weakly(self._remove_class))
+            ),
             "DeviceTaintRule": Route(parse_taint_rule, pools.apply_rule, _by_name(pools.remove_rule)),
             "ResourceSlice": Route(parse_slice, pools.apply_slice, _by_name(pools.remove_slice)),
             names.SLICE_KIND: Route(
@@ -183,12 +186,12 @@ class ClusterState:
             names.DRIVER_KIND: Route(
                 parse_affinity_driver, pools.apply_driver, _by_name(pools.remove_driver)
             ),
-            "ResourceClaim": Route(parse_claim, self._apply_claim, self._remove_claim),
-            "Pod": Route(parse_pod, self._apply_pod, self._remove_pod),
+            "ResourceClaim": Route(parse_claim, weakly(self._apply_claim), weakly(self._remove_claim)),
+            "Pod": Route(parse_pod, weakly(self._apply_pod), weakly(self._remove_pod)),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
-            names.NODE_GROUP_KIND: self._node_groups.route,
-            **self.storage.routes,
-            **self.surroundings.routes,
+            names.NODE_GROUP_KIND: self._node_groups.route(),
+            **self.storage.routes(),
+            **self.surroundings.routes(),
             **{kind: _workload_route(self.workload_objects, kind) for kind in objects.KINDS},
         }
 

@@ -15,7 +15,9 @@ class NodeGroupTracker:
         self.groups: dict[str, NodeGroup] = {}
         self.placeholders: dict[PodKey, Pod] = {}
         """Anybody can set the label, so readers have to check the namespace."""
-        self.route = Route(parse_node_group, self._apply, self._remove)
+
+    def route(self) -> Route:
+        return Route(parse_node_group, self._apply, self._remove)
 
     def _apply(self, group: NodeGroup, _now: float) -> Changes:
         before = self.groups.get(group.name)

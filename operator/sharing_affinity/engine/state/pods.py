@@ -24,6 +24,7 @@ from sharing_affinity.engine.state.pod_groups import PodGroups, group_key
 from sharing_affinity.engine.state.wishes import Wishes
 from sharing_affinity.engine.types import Changes, Options, PodKey
 from sharing_affinity.nodes import Usage, static_reason
+from sharing_affinity.nodes.callbacks import weakly
 
 
 class PodTracker:
@@ -62,7 +63,7 @@ class PodTracker:
         """Pods with a mark for waking. `pods` has them without the mark."""
         self._expected: dict[PodKey, str] = {}
         """The pods for which holders are evicted, with their nodes."""
-        self.wishes = Wishes(self._with_open_claims)
+        self.wishes = Wishes(weakly(self._with_open_claims))
 
     def apply(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)

@@ -23,7 +23,11 @@ class StorageTracker:
     def __init__(self, nodes: Mapping[str, Node], usage: Usage) -> None:
         self.inventory = inventory = Inventory(nodes, usage.volume_users)
         self.volumes, self.claims, self.unseen = inventory.volumes, inventory.claims, inventory.unseen
-        self.routes = {
+
+    def routes(self) -> dict[str, Route]:
+        """Call this once: some routes have views of their own."""
+        inventory = self.inventory
+        return {
             "PersistentVolume": _route(storage.parse_volume, self.volumes, self._volume),
             "PersistentVolumeClaim": _route(
                 storage.parse_volume_claim, self.claims, self._claim, namespaced=True

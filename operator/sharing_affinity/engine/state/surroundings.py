@@ -19,6 +19,7 @@ from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes
 from sharing_affinity.nodes import Usage
+from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.census import Census
 from sharing_affinity.nodes.selection import NAME_LABEL, Namespaces, Selection, SelectionIndex
 
@@ -83,9 +84,11 @@ class SurroundingsTracker:
         self.budgets = Budgets()
         self.shunned = nodes.shunned
         self.census = Census(usage, nodes.nodes, self._namespaces)
-        usage.followers.append(self.census.pod_counted)
+        usage.followers.append(weakly(self.census.pod_counted))
         nodes.followers.append(self.census.node_changed)
-        self.routes = {
+
+    def routes(self) -> dict[str, Route]:
+        return {
             "Namespace": Route(parse_namespace, self._apply_namespace, self._remove_namespace),
             "Service": Route(parse_service, self.services.apply, self.services.remove),
             "PodDisruptionBudget": Route(parse_disruption_budget, self.budgets.apply, self.budgets.remove),

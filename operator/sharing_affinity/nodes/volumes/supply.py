@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterator, Mapping
 from itertools import islice
 
 from sharing_affinity.api import Node, Volume, VolumeClaim
+from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.volumes.reach import ReachIndex, Shelf, reaches
 from sharing_affinity.nodes.volumes.users import Key, VolumeUsers
 
@@ -33,7 +34,7 @@ class Supply:
         """Claims of placed pods for which no volume was searched yet."""
         self._unmet: dict[str, set[Key]] = {}
         """By StorageClass, those for which none was found."""
-        users.on_coming = self.reconsider
+        users.on_coming = weakly(self.reconsider)
 
     def add(self, volume: Volume) -> None:
         if volume.claim is not None:

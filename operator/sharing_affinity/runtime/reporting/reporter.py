@@ -64,6 +64,8 @@ class Views(Protocol):
         self, name: str, uid: str, generation: int, stored: Mapping[str, Any], status: SliceStatus
     ) -> None: ...
 
+    def forget_slice(self, uid: str) -> None: ...
+
     def lead(self, present: Iterable[PoolId]) -> None: ...
 
 
@@ -160,6 +162,7 @@ class Reporting:
                 self._waits.gone((change.namespace, change.name))
             else:
                 self._stored.pop(change.name, None)
+                self._views.forget_slice(change.uid)
                 self._note_failing(change.name, {})
 
     def _note_cordon(self, change: Upsert | Removal) -> None:

@@ -101,6 +101,10 @@ class Views:
         self._slices[name] = (uid, generation, stored, status)
         self._work.set()
 
+    def forget_slice(self, uid: str) -> None:
+        """A SharingAffinitySlice was deleted."""
+        self._conditions.pop(uid, None)
+
     def lead(self, present: Iterable[PoolId]) -> None:
         """This replica is the leader now, and gets all states again. ``present`` are the pools that exist."""
         # A write of the last term may still be in progress. If it fails, its state goes to the old queue.

@@ -6,6 +6,7 @@ from collections.abc import Hashable
 
 import pytest
 from harness import objects as o
+from harness.churn import weigh
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -318,3 +319,22 @@ def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(seconds: fl
     queue.add("low")
     queue.add("high", 5)
     assert queue.turns() == ["high", "low"]
+
+
+@pytest.mark.parametrize("fate", ["untried", "behind a backlog", "behind an equal pod", "woken"])
+def test_pods_that_have_gone_leave_nothing_behind(fate: str) -> None:
+    queue, weights = Queue("first"), []
+    if fate == "behind a backlog":
+        queue.take_over(queue.now)
+    elif fate != "untried":
+        queue.turns()
+    for number in range(40):
+        queue.add(name := f"pod-{number}")
+        if fate in ("behind an equal pod", "woken"):
+            queue.refuse(name, NODES, like=name if fate == "woken" else "first")
+            queue.happened([NODES])
+        queue.drop(("default", name))
+        heaps = queue._new_order, queue._newcomers, queue._woken_order, queue._group_of
+        weights.append(weigh(heaps).total())
+    assert max(weights[20:]) <= max(weights[:20])
+    assert queue.in_order() == (("default", "first"),)
