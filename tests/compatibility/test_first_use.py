@@ -5,6 +5,9 @@ import sys
 from pathlib import Path
 
 import pytest
+from harness import unpatched
+
+from sharing_affinity.engine import Changes, Engine
 
 EXAMPLE = Path(__file__).parents[2] / "examples/nic-subnet.yaml"
 PATCHED = """
@@ -33,7 +36,7 @@ IMPORTS = [
 def lines(*programs, before=""):
     """The output of the programs. They share the time for ``before``, and nothing else."""
     command = [sys.executable, "-c", before + FORKING, *programs]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    done = subprocess.run(command, cwd=EXAMPLE.parents[1], capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines()
 
@@ -44,8 +47,9 @@ def lines(*programs, before=""):
         OPERATOR,
         "import affinity_driver.cli",
         f"from sharing_affinity.cli import main; main(['capacity', '-f', {str(EXAMPLE)!r}])",
+        "import bench.engine",
     ],
-    ids=["operator", "driver", "command"],
+    ids=["operator", "driver", "command", "benchmark"],
 )
 def test_the_product_runs_without_patches(program):
     assert lines(program + PATCHED)[-1] == "[]"
@@ -62,3 +66,14 @@ def test_an_old_module_brings_them_also_for_packages_that_come_later():
     old = "api.objects import ResourceSlice", "api.core_objects import Pod"
     found = lines(*(f"from sharing_affinity.{one}\n{OPERATOR}{PATCHED}" for one in old), before="import kopf")
     assert found == ["['allocator', 'api', 'engine', 'nodes']"] * 2
+
+
+def test_tests_get_them_only_for_a_block():
+    observe = Engine.observe
+    assert not hasattr(observe, "__wrapped__")
+    for _ in range(2):
+        with unpatched.patched():
+            assert Engine.observe.__wrapped__ is observe
+            assert hasattr(Changes, "pods")
+        assert Engine.observe is observe
+        assert not hasattr(Changes, "pods")

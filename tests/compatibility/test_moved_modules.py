@@ -7,6 +7,8 @@ import pytest
 
 from sharing_affinity.deprecated.modules import MOVED
 
+pytestmark = pytest.mark.usefixtures("old_program")
+
 
 def load(name):
     return importlib.import_module(f"sharing_affinity.{name}")

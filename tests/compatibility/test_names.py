@@ -11,6 +11,8 @@ from affinity_driver.deprecated.names import NAMES as DRIVER
 from sharing_affinity import kubeconfig
 from sharing_affinity.deprecated.names import NAMES as OPERATOR
 
+pytestmark = pytest.mark.usefixtures("old_program")
+
 
 @pytest.mark.parametrize("names", [DRIVER.all(), OPERATOR.all(), ["kubernetes_cel.CostEstimate"]])
 def test_each_name_warns_its_user_and_names_a_successor(names):

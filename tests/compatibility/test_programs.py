@@ -13,7 +13,10 @@ from sharing_affinity import allocator, api, engine, nodes, pools
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import Hold, Ledger
 
-pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use:DeprecationWarning")
+pytestmark = [
+    pytest.mark.usefixtures("old_program"),
+    pytest.mark.filterwarnings("ignore:.* is deprecated; use:DeprecationWarning"),
+]
 
 
 def test_cel():

@@ -6,7 +6,7 @@ from tools import surface
 
 
 @pytest.fixture(scope="module")
-def offered():
+def offered(old_program):
     return surface.offered()
 
 
