@@ -25,6 +25,7 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, Kind
 from sharing_affinity.runtime.process.pacing import backoff
+from sharing_affinity.runtime.process.revisions import Revisions
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected
 
@@ -44,8 +45,8 @@ def _taints_all(rule: Mapping[str, Any], driver: str) -> bool:
 
 
 class Fences:
-    """What the handlers do. ``ask`` and ``now`` are the controller's, ``leading`` is asked before each write.
-    ``rules`` are DeviceTaintRules in the version that the server has."""
+    """What the handlers do. ``ask``, ``now``, ``blind`` and ``revisions`` are the controller's, ``leading``
+    is asked before each write. ``rules`` are DeviceTaintRules in the version that the server has."""
 
     def __init__(
         self,
@@ -55,9 +56,13 @@ class Fences:
         leading: Callable[[], bool],
         rules: Kind,
         metrics: Metrics | None = None,
+        *,
+        blind: Callable[[], list[str]] = list,
+        revisions: Revisions | None = None,
     ) -> None:
         self._client, self._ask, self._leading, self.rules = client, ask, leading, rules
-        self._now, self.others = now, OthersAffected(client, ask, now, leading, metrics)
+        self._now = now
+        self.others = OthersAffected(client, ask, now, leading, metrics, blind=blind, revisions=revisions)
 
     async def keep(self, name: str) -> None:
         """Return when the fence stands, or the object of this name is not there or cannot be used."""

@@ -184,8 +184,17 @@ class DriverHandlers(Handlers):
 
     async def _handle(self, login: Login) -> None:
         async with Client(login) as client:
-            now, rules = self._replica.controller.now, self._replica.feed(TAINT_RULES).kind
-            fences = Fences(client, self._ask, now, self._wanted, rules, self._replica.metrics)
+            controller, rules = self._replica.controller, self._replica.feed(TAINT_RULES).kind
+            fences = Fences(
+                client,
+                self._ask,
+                controller.now,
+                self._wanted,
+                rules,
+                self._replica.metrics,
+                blind=controller.blind,
+                revisions=controller.revisions,
+            )
             others = asyncio.create_task(fences.others.run())
             try:
                 await self._operate(make_driver_registry(fences), login)

@@ -134,6 +134,8 @@ class Ledger:
         self._by_claim: dict[str, tuple[DeviceId, ...]] = {}
         self._by_pool: dict[tuple[str, str], dict[str, int]] = {}
         self._cache: dict[DeviceId, Occupancy] = {}
+        self._suspects: set[DeviceId] = set()
+        """The held devices that were unreconstructable at the last search, or have got a holder since."""
 
     def occupancy(self, device: DeviceId) -> Occupancy:
         found = self._cache.get(device)
@@ -154,6 +156,7 @@ class Ledger:
         for index, (device, hold) in enumerate(entries):
             self._by_device.setdefault(device, {})[(uid, index)] = hold
             self._cache.pop(device, None)
+            self._suspects.add(device)
             devices.append(device)
             claims = self._by_pool.setdefault(device[:2], {})
             claims[uid] = claims.get(uid, 0) + 1
@@ -175,6 +178,7 @@ class Ledger:
             holds.pop((uid, index), None)
             if not holds:
                 del self._by_device[device]
+                self._suspects.discard(device)
             self._cache.pop(device, None)
             claims = self._by_pool[device[:2]]
             claims[uid] -= 1
@@ -208,6 +212,11 @@ class Ledger:
     def devices(self) -> Iterator[DeviceId]:
         """All held devices."""
         return iter(self._by_device)
+
+    def unreconstructable(self) -> frozenset[DeviceId]:
+        """The devices in this state. Only a new or changed holder can bring a device into it."""
+        self._suspects = {d for d in self._suspects if self.occupancy(d).state is LockState.UNRECONSTRUCTABLE}
+        return frozenset(self._suspects)
 
     def claims(self) -> Iterator[str]:
         """UIDs of all holders."""

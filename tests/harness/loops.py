@@ -96,7 +96,15 @@ class Loops:
         self.groups = NodeGroups(
             Surroundings(client, tested, self.lead, self.planning, client, recorder, self.metrics)
         )
-        self.others = OthersAffected(client, tested.ask, tested.now, self._leads, self.metrics)
+        self.others = OthersAffected(
+            client,
+            tested.ask,
+            tested.now,
+            self._leads,
+            self.metrics,
+            blind=tested.blind,
+            revisions=tested.revisions,
+        )
 
     def _leads(self):
         return self.lead.leading
@@ -111,6 +119,7 @@ class Loops:
         """The coroutines, for `in_background`."""
         client, tested = self.client, self.controller
         asking = {"ask": tested.ask, "blind": tested.blind, "leading": self._leads, "now": tested.now}
+        asking["revisions"] = tested.revisions
         drivers = DriverConditions(
             client,
             pacer=self._pacer,
@@ -127,7 +136,7 @@ class Loops:
             deletion_costs.run(client, tested, self._pacer),
             PolicyParameter(client, namespace="system", **asking).run(),
             drivers.run(),
-            self.others.run(),
+            *([self.others.run()] if self.lead.leading else []),  # kopf's handlers start it
             self.groups.run(),
             ExtendedTemplates(client, tested, self.lead, 600.0).run(),
             mixed_keys.run(tested, self.lead, self.metrics),

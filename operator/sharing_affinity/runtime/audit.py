@@ -98,7 +98,8 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
         return None
 
     differences = await compare(controller, items, str(version))
-    controller.tell(await controller.ask(Engine.misplaced))
+    if not controller.blind():
+        controller.tell(await controller.ask(Engine.misplaced))
     await controller.show_all()
     if differences:
         await claims.relist()

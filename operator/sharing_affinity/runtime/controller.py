@@ -20,9 +20,10 @@ import asyncio
 import time
 import uuid
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Any, Final, TypeVar
 
 import structlog
@@ -38,11 +39,12 @@ from sharing_affinity.engine import (
     Release,
 )
 from sharing_affinity.engine.types import FollowUp, Review
-from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.kube.kinds import PODS, Kind
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
 from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
 from sharing_affinity.runtime.plan_turns import PlanTurns
 from sharing_affinity.runtime.process.clock import Budget
+from sharing_affinity.runtime.process.revisions import Revisions, Topic
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -109,6 +111,7 @@ class _Result:
     review: Review | None = None
     wants_workloads: bool = False
     wants_costs: bool = False
+    wants_templates: bool = False
     notices: tuple[Notice, ...] = ()
     withdrawn: tuple[str, ...] = ()
     changes: Changes = field(default_factory=Changes)
@@ -166,6 +169,8 @@ class Controller:
         """Set while the engine waits for controllers or templates to be read."""
         self.wants_costs = asyncio.Event()
         """Set while pods wait for their deletion costs."""
+        self.revisions = Revisions()
+        self._role: Hashable = None
         self.reporting = Reporting(recorder, conditions, views, metrics, clock=clock, new_uuid=new_uuid)
         self.lost_writes = LostWrites(writer, self.ask, self._may_decide, clock)
         self.writes = ClaimWrites(
@@ -305,6 +310,9 @@ class Controller:
             if isinstance(item, _Changes) and ListBegun() in item.changes:
                 self._listing.add(item.kind.kind)
         orders = self._orders()
+        if (role := (self._lead.leading, self._lead.term, orders.decide)) != self._role:
+            self._role = role
+            self.revisions.note([Topic.ROLE])
         held = self._clock() - started
         result = await asyncio.get_running_loop().run_in_executor(self._thread, self._work, items, orders)
         started = self._clock()
@@ -384,6 +392,7 @@ class Controller:
             wanted.clear()  # nobody reads them
         result.wants_workloads = bool(wanted)
         result.wants_costs = orders.decide and bool(engine.workloads.objects.lacking_costs)
+        result.wants_templates = bool(engine.workloads.objects.template_users)
         if orders.shown is not None:
             result.shown = orders.shown.look_up(engine, self._clock() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
@@ -404,6 +413,7 @@ class Controller:
     # The results.
 
     def _carry_out(self, result: _Result) -> None:
+        self.revisions.note(_topics(islice(self._items, result.handled), result))
         for _ in range(result.handled):
             item = self._items.popleft()
             if isinstance(item, _Changes):
@@ -471,6 +481,20 @@ class _Stopwatch:
             self._durations.append(now - self._started)
         self._started = now
         return now < self._until
+
+
+def _topics(items: Iterable[_Item], result: _Result) -> set[Hashable]:
+    """What a turn has changed."""
+    found: set[Hashable] = {item.kind.kind for item in items if isinstance(item, _Changes) and item.changes}
+    if found:
+        found.add(Topic.OBJECTS)
+    if result.wants_templates and PODS.kind in found:
+        found.add(Topic.TEMPLATE_USERS)
+    if result.changes.pools:
+        found.add(Topic.POOLS)
+    if result.decided:
+        found.add(Topic.DECISIONS)
+    return found
 
 
 def _answer(question: Callable[[Engine], Any], engine: Engine) -> tuple[Any, Exception | None]:

@@ -28,15 +28,16 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import TEMPLATES
+from sharing_affinity.runtime.kube.kinds import CLASSES, TEMPLATES
 from sharing_affinity.runtime.leader.take_over import Lead
+from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 
 Key = tuple[str, str]
 """Namespace and name of a template."""
 
 INTERVAL: Final = 0.25
 IDLE_INTERVAL: Final = 2.0
-"""Seconds between two looks at the pods, if a class has the label and if none has."""
+"""Minimum seconds between two looks at the pods, if a class has the label and if none has."""
 RETRY: Final = 5.0
 """Seconds until a template is tried again, and until the templates are listed again while a claim lacks."""
 BATCH: Final = 10
@@ -67,23 +68,32 @@ class ExtendedTemplates:
 
     async def run(self) -> None:
         """Keep the templates until cancelled."""
+        revisions, seen = self._controller.revisions, UNSEEN
         while True:
             await asyncio.sleep(INTERVAL if self._classes else IDLE_INTERVAL)
+            await revisions.wait(seen, (CLASSES.kind, Topic.TEMPLATE_USERS), self._until_sweep())
+            seen, latest = UNSEEN, revisions.latest
             if not self._lead.leading or self._controller.blind():
                 self._listed_at, self._unused, self._surplus = -math.inf, set(), set()
                 continue
             try:
-                await self._turn()
+                if await self._turn():
+                    seen = latest
             except (ApiError, NoAnswerError) as error:
                 self._warn(None, "cannot list templates", error)
                 await asyncio.sleep(RETRY)
 
-    async def _turn(self) -> None:
-        published, pods = await self._controller.ask(_seen)
+    def _until_sweep(self) -> float | None:
+        is_on = self._classes or self._stored
+        return max(0.0, self._swept_at + self._sweep - self._controller.now()) if is_on else None
+
+    async def _turn(self) -> bool:
+        """Returns whether nothing is left to do."""
+        sweeps = self._controller.now() - self._swept_at >= self._sweep
+        published, pods = await self._controller.ask(_with_all_pods if sweeps else _with_waiting_pods)
         classes, now = extended_resources.converting(published), self._controller.now()
         waiting = _by_template(pod for pod in pods if pod.claims and not pod.node_name)
         lacking = any(_lacks_claim(pod, key) for key, named in waiting.items() for pod in named)
-        sweeps = now - self._swept_at >= self._sweep
         changed = self._listed_at == -math.inf or classes != self._classes
         if changed or (sweeps and (classes or self._stored)):
             await self._list(now)
@@ -98,6 +108,7 @@ class ExtendedTemplates:
         self._surplus -= waiting.keys()
         batch = self._batch([*(waiting.keys() - self._stored.keys()), *self._outdated, *self._surplus], now)
         await asyncio.gather(*(self._settle(key, waiting.get(key, ())) for key in batch))
+        return not (lacking or self._tried_at)
 
     def _batch(self, due: Iterable[Key], now: float) -> list[Key]:
         """Choose the templates of this turn. Those that keep failing come after new ones."""
@@ -165,7 +176,11 @@ class ExtendedTemplates:
             log.warning(what, problem=str(error))
 
 
-def _seen(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
+def _with_waiting_pods(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
+    return engine.published()[0], tuple(engine.workloads.objects.template_users.values())
+
+
+def _with_all_pods(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
     return engine.published()[0], engine.inventory().pods
 
 

@@ -1,6 +1,7 @@
 """Raises the alarm about devices whose holders have different keys: Events on their pods, and a metric.
 
-The leader asks the engine at short intervals. So a new leader also reports what happened before its time.
+The leader asks the engine when it begins to lead, and when claims or pools have changed. So a new leader also
+reports what happened before its time.
 """
 
 from __future__ import annotations
@@ -10,11 +11,13 @@ from typing import Final
 
 from sharing_affinity.engine import Engine, Notice
 from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube.kinds import CLAIMS
 from sharing_affinity.runtime.leader.take_over import Lead
+from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 INTERVAL: Final = 2.0
-"""Seconds between two searches."""
+"""Minimum seconds between two searches."""
 REPEAT: Final = 600.0
 """Seconds until an Event is written again. The API server deletes Events after an hour."""
 
@@ -22,8 +25,11 @@ REPEAT: Final = 600.0
 async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
     """Report mixed devices until cancelled."""
     told: dict[Notice, float] = {}
+    seen = UNSEEN
     while True:
         await asyncio.sleep(INTERVAL)
+        await controller.revisions.wait(seen, (CLAIMS.kind, Topic.POOLS))
+        seen, latest = UNSEEN, controller.revisions.latest
         if not lead.leading:
             metrics.mixed_devices.set(0)
         # While claims are listed again, the engine has former and present holders side by side.
@@ -34,3 +40,5 @@ async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
             new = {notice: now for device in found for notice in device.notices if notice not in told}
             controller.tell(new)
             told |= new
+            if not found:
+                seen = latest

@@ -303,6 +303,7 @@ class Replica:
             leading=lambda: self.elector.leading,
             now=self.controller.now,
             self_tainting=self.settings.self_tainting_drivers,
+            revisions=self.controller.revisions,
         )
         self._run(parameter.run(), "policy parameter")
         drivers = DriverConditions(
@@ -315,6 +316,7 @@ class Replica:
             failing=self.metrics.failing_drivers.set,
             now=self.controller.now,
             wall=_now,
+            revisions=self.controller.revisions,
         )
         self._run(drivers.run(), "driver conditions")
         self._run(self.node_groups.run(), "node groups")

@@ -15,7 +15,7 @@ from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import MixedDevice, Notice
-from sharing_affinity.locks import DeviceId, Hold, LockState, Occupancy
+from sharing_affinity.locks import DeviceId, Hold, Occupancy
 
 
 def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold]]:
@@ -42,9 +42,8 @@ def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold
 def mixed_devices(state: ClusterState) -> tuple[MixedDevice, ...]:
     """Find all such devices, sorted by driver, pool and name."""
     found = []
-    for device in state.ledger.devices():
-        occupancy = state.ledger.occupancy(device)
-        if occupancy.state is LockState.UNRECONSTRUCTABLE and len(groups := by_keys(state, occupancy)) > 1:
+    for device in state.ledger.unreconstructable():
+        if len(groups := by_keys(state, state.ledger.occupancy(device))) > 1:
             found.append(MixedDevice(*device, tuple(_notices(state, device, groups))))
     return tuple(sorted(found, key=lambda mixed: (mixed.driver, mixed.pool, mixed.device)))
 

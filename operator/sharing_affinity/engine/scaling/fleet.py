@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from math import inf
 from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
@@ -46,6 +47,8 @@ class Fleet:
     asks: tuple[Pod, ...]
     strangers: frozenset[str] = frozenset()
     """The nodes of ask pods that exist, but do not belong to the group."""
+    has_ending: bool = False
+    """Whether a node has only holders that are being deleted. They stop counting without an event."""
 
 
 def fleet_of(state: ClusterState, name: str, namespace: str, now: float) -> Fleet | None:
@@ -63,9 +66,12 @@ def fleet_of(state: ClusterState, name: str, namespace: str, now: float) -> Flee
                 asks.append(pod)
     asks.sort(key=lambda pod: (pod.meta.created, pod.key))
     nodes = {node.name: node for node in members(state, group)}
-    unused = {n: _unused(state, node) for n, node in nodes.items() if not has_holder(state, group, n, now)}
+    emptying = [n for n in nodes if not has_holder(state, group, n, inf)]
+    unused = {n: _unused(state, nodes[n]) for n in emptying if not has_holder(state, group, n, now)}
     strangers = frozenset(pod.node_name for pod in asks if pod.node_name in state.nodes).difference(nodes)
-    return Fleet(group, namespace, nodes, unused, keeps, blocks, tuple(asks), strangers)
+    return Fleet(
+        group, namespace, nodes, unused, keeps, blocks, tuple(asks), strangers, len(emptying) > len(unused)
+    )
 
 
 def orphans(state: ClusterState, namespace: str) -> list[Pod]:

@@ -43,7 +43,7 @@ from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.nodes.domains import ZONE
 
 T = TypeVar("T")
-_IDLE_REFRESH: Final = 10.0
+IDLE_REFRESH: Final = 10.0
 """Seconds between two looks at the samples while no pod waits."""
 _PATIENCE: Final = 5000
 """Maximum number of evaluations to wait for on behalf of one pod."""
@@ -80,7 +80,7 @@ class NodePlanner:
             asks = placeholders(state, group, ASK) if waiting else ()
             crowded = frozenset((pod.meta.namespace, pod.node_name) for pod in asks if pod.node_name)
             result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held), crowded=crowded)
-        if waiting or now >= self._refreshed_at + _IDLE_REFRESH:
+        if waiting or now >= self._refreshed_at + IDLE_REFRESH:
             self._refreshed_at = now
             for samples in self._samples.values():
                 yield from samples.refresh()

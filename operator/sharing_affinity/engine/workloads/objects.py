@@ -24,6 +24,7 @@ from sharing_affinity.api.controllers import (
     parse_controller,
     workload_of,
 )
+from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.engine.types import PodKey
 
 KINDS: Final = (*VERSIONS, TEMPLATE)
@@ -64,11 +65,17 @@ class WorkloadObjects:
         """Grows with each call of `note`."""
         self.lacking_costs: dict[str, None] = {}
         """The UIDs of the controllers with a pod that may wait for its deletion cost."""
+        self.template_users: dict[PodKey, Pod] = {}
+        """The pods without a node that name the template of an extended resource."""
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
         """A pod has changed."""
         if pod is not None and lacks_cost(pod):
             self.lacking_costs[pod.owner_uid] = None
+        if pod is not None and not pod.node_name and any(shape_of(entry.template) for entry in pod.claims):
+            self.template_users[pod.key] = pod
+        elif before is not None and not before.node_name:
+            self.template_users.pop(before.key, None)
         if before and pod and _ties(before) == _ties(pod):
             return
         if before is not None and (workload := _member_of(before)):

@@ -1,7 +1,7 @@
 """Shows in each SharingAffinityDriver how far it is: conditions, and the number of its pools and devices.
 
-The engine knows all of it. The leader asks every two seconds and writes what has changed, by server-side
-apply.
+The engine knows all of it. The leader asks after a change, at most every two seconds, and writes what differs
+by server-side apply.
 """
 
 from __future__ import annotations
@@ -20,13 +20,20 @@ from sharing_affinity.api.reasons import DriverReason, ExtractorReason, NoticeRe
 from sharing_affinity.engine import DriverStatus, Engine
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import DRIVERS
+from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES
 from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
 from sharing_affinity.runtime.reporting.statuses import extractors_healthy, keep_times, make_condition
 from sharing_affinity.runtime.reporting.views import apply_status
 
 INTERVAL: Final = 2.0
-"""Seconds between two looks."""
+CHECK: Final = 60.0
+"""Minimum and maximum seconds between two looks at a driver. No event says whether rules are served."""
+_TOPICS: Final = (
+    *(kind.kind for kind in (DRIVERS, TAINT_RULES, SLICES, METADATA, CLAIMS)),
+    Topic.POOLS,
+    Topic.DECISIONS,
+)
 
 log = structlog.get_logger("driver conditions")
 
@@ -101,8 +108,8 @@ def _ready(status: DriverStatus) -> tuple[bool, str, str]:
 
 
 class DriverConditions:
-    """See the module. ``ask``, ``blind`` and ``now`` are the controller's. ``failing`` takes the number of
-    drivers with failing extractors."""
+    """See the module. ``ask``, ``blind``, ``now`` and ``revisions`` are the controller's. ``failing`` takes
+    the number of drivers with failing extractors."""
 
     def __init__(
         self,
@@ -116,17 +123,26 @@ class DriverConditions:
         failing: Callable[[int], None],
         now: Callable[[], float],
         wall: Callable[[], datetime.datetime],
+        revisions: Revisions | None = None,
     ) -> None:
         self._client, self._pacer = client, pacer
         self._ask, self._blind, self._leading, self._rules_served = ask, blind, leading, rules_served
         self._failing, self._now, self._wall = failing, now, wall
+        self._revisions = revisions
         self._written: dict[str, dict[str, Any]] = {}
         """What is stored, by UID."""
 
     async def run(self) -> None:
         """Keep the conditions up to date until cancelled."""
+        revisions, seen = self._revisions or Revisions(), UNSEEN
+        found: tuple[DriverStatus, ...] = ()
         while True:
             await asyncio.sleep(INTERVAL)
+            if self._revisions is not None:
+                await (
+                    revisions.wait(seen, _TOPICS, CHECK) if found else revisions.wait(seen, [DRIVERS.kind])
+                )
+            seen, latest = UNSEEN, revisions.latest
             if not self._leading():
                 self._written.clear()
                 self._failing(0)
@@ -134,11 +150,14 @@ class DriverConditions:
                 found = await self._ask(lambda engine: engine.driver_statuses(self._now()))
                 self._failing(sum(bool(status.failures) for status in found))
                 self._written = {s.uid: self._written[s.uid] for s in found if s.uid in self._written}
+                if not any(status.settling for status in found):
+                    seen = latest
                 for status in found:
                     try:
                         await self._show(status)
                     except (ApiError, NoAnswerError) as error:
                         log.debug("conditions not written", driver=status.name, problem=str(error))
+                        seen = UNSEEN
 
     async def _show(self, status: DriverStatus) -> None:
         view = driver_view(status, rules_served=self._rules_served())

@@ -1,15 +1,16 @@
 """Keeps the condition OthersAffected of each SharingAffinityDriver: which workloads wait because of it.
 
 The condition is first written before the devices are fenced. A replay walks all pods and claims, so it runs
-in a thread, has a time limit, and is repeated only as often as its duration allows.
+in a thread, has a time limit, and is repeated only as often as its duration allows. It waits for the lists,
+and is left out if nothing that it reads has changed.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Final
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from typing import Any, Final, NamedTuple
 
 import structlog
 
@@ -23,6 +24,7 @@ from sharing_affinity.runtime.kube import snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES
+from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
 from sharing_affinity.runtime.reporting.driver_conditions import INTERVAL
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times, make_condition
@@ -38,6 +40,7 @@ SHARE: Final = 0.01
 """Minimum seconds between two replays for an unchanged object, and their maximum share of the time."""
 NOTES: Final = 5
 """Maximum number of DeviceClasses in the message of a condition that is False."""
+_TOPICS: Final = (Topic.OBJECTS, Topic.POOLS)
 
 log = structlog.get_logger("others affected")
 
@@ -56,8 +59,24 @@ def condition(outlook: Outlook) -> dict[str, Any]:
     return make_condition(OTHERS_AFFECTED, False, DriverReason.NOTHING_AFFECTED, message)
 
 
+class _Replayed(NamedTuple):
+    """``versions`` stands for the templates and controllers, which are not watched."""
+
+    seen: int
+    versions: int
+    outlook: Outlook
+    seconds: float
+
+
+def _versions(raws: Iterable[Mapping[str, Any]]) -> int:
+    return hash(
+        frozenset((raw["metadata"].get("uid"), raw["metadata"].get("resourceVersion")) for raw in raws)
+    )
+
+
 class OthersAffected:
-    """``ask`` and ``now`` are the controller's. ``leading`` is asked before each write and in a replay."""
+    """``ask``, ``now``, ``blind`` and ``revisions`` are the controller's. ``leading`` is asked before each
+    write and in a replay."""
 
     def __init__(
         self,
@@ -66,19 +85,30 @@ class OthersAffected:
         now: Callable[[], float],
         leading: Callable[[], bool],
         metrics: Metrics | None = None,
+        *,
+        blind: Callable[[], list[str]] = list,
+        revisions: Revisions | None = None,
     ) -> None:
         self._client, self._ask, self._now, self._leading = client, ask, now, leading
-        self._metrics = metrics
+        self._metrics, self._blind, self._revisions = metrics, blind, revisions
         self._due: dict[tuple[str, int], float] = {}
         """When to replay again, by UID and generation."""
+        self._last: dict[tuple[str, int], _Replayed] = {}
 
     async def run(self) -> None:
         """Keep the conditions of fenced drivers up to date until cancelled."""
+        seen = UNSEEN
+        current: dict[tuple[str, int], str] = {}
         while True:
             await asyncio.sleep(INTERVAL)
-            statuses = await self._ask(lambda engine: engine.driver_statuses(self._now()))
-            current = {(s.uid, s.generation): s.name for s in statuses if s.accepted and s.fenced}
+            if self._blind():
+                continue
+            if self._has_changed(seen):
+                seen = self._latest()
+                statuses = await self._ask(lambda engine: engine.driver_statuses(self._now()))
+                current = {(s.uid, s.generation): s.name for s in statuses if s.accepted and s.fenced}
             self._due = {key: due for key, due in self._due.items() if key in current}
+            self._last = {key: last for key, last in self._last.items() if key in current}
             for key, name in current.items():
                 if self._due.get(key, 0.0) <= self._now():
                     self._due[key] = self._now() + PAUSE
@@ -87,29 +117,49 @@ class OthersAffected:
                     except (ApiError, NoAnswerError) as error:
                         log.debug("condition not written", driver=name, problem=str(error))
 
-    async def show(self, name: str, uid: str, generation: int) -> str:
-        """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
-        started = self._now()
+    def _latest(self) -> int:
+        return self._revisions.latest if self._revisions is not None else UNSEEN
+
+    def _has_changed(self, seen: int) -> bool:
+        return self._revisions is None or self._revisions.changed(seen, _TOPICS)
+
+    async def _replay(self, name: str, key: tuple[str, int], until: float) -> tuple[Outlook, float]:
+        """Returns the outlook, and the seconds that its replay took. Raises `ApiError`, `NoAnswerError`."""
+        started, seen = self._now(), self._latest()
         templates = await snapshot.read(self._client, [TEMPLATES])
 
         def more() -> bool:
-            return self._now() < started + LIMIT and self._leading()
+            return self._now() < until and self._leading()
 
         try:
             inventory = await self._ask(Engine.inventory)
             refs = await asyncio.to_thread(controllers_to_read, inventory.pods)
             controllers = await workloads.read(self._client, refs)
+            versions, last = _versions([*templates, *controllers.found.values()]), self._last.get(key)
+            if last is not None and last.versions == versions and not self._has_changed(last.seen):
+                return last.outlook, last.seconds
             outlook = await asyncio.to_thread(
                 replay, inventory, parse_templates(templates), {name}, more, controllers=controllers
             )
+            if outlook.complete:
+                self._last[key] = _Replayed(seen, versions, outlook, self._now() - started)
         except Exception:
             # The fence must not depend on this advice.
             log.exception("replay failed", driver=name)
             if self._metrics is not None:
                 self._metrics.count_errors(Planner.ADOPTION)
             outlook = Outlook(complete=False)
-        ended = self._now()
-        self._due[uid, generation] = ended + max(PAUSE, (ended - started) / SHARE)
+        return outlook, self._now() - started
+
+    async def show(self, name: str, uid: str, generation: int) -> str:
+        """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
+        until = self._now() + LIMIT
+        while self._blind() and self._leading() and self._now() < until:  # noqa: ASYNC110 - another thread's
+            await asyncio.sleep(INTERVAL / 10)
+        outlook, seconds = Outlook(complete=False), 0.0
+        if not self._blind():
+            outlook, seconds = await self._replay(name, (uid, generation), until)
+        self._due[uid, generation] = self._now() + max(PAUSE, seconds / SHARE)
         wanted = {**condition(outlook), "observedGeneration": generation}
         stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", name))
         known = (stored.get("status") or {}).get("conditions") or ()

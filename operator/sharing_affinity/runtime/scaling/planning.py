@@ -1,4 +1,7 @@
-"""Plans the missing nodes again and again, in slices between the decisions."""
+"""Plans the missing nodes again and again, in slices between the decisions.
+
+Planning rests while no pod waits. With node groups, it first takes the last changes into the samples.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +14,11 @@ from typing import Final
 import structlog
 
 from sharing_affinity.engine import Engine
+from sharing_affinity.engine.scaling.planner import IDLE_REFRESH
 from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.runtime.controller import Controller
+from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
+from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 SLICE: Final = 0.010
@@ -21,8 +27,12 @@ EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
 RARELY: Final = (10.0, 100)
 """The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, when
-they have not, and if no node group depends on the plan."""
+they have not, and if no node group depends on the plan or nothing at all has changed."""
 LOOK: Final = 0.25
+QUIET: Final = IDLE_REFRESH + 2.0
+"""Seconds after a change by which a plan has refreshed the samples."""
+LONGEST_REST: Final = 60.0
+_TOPICS: Final = (Topic.OBJECTS, Topic.POOLS)
 
 log = structlog.get_logger("scale-up")
 
@@ -35,26 +45,37 @@ class Planning:
         self.latest: ScaleUp | None = None
         self.resting: dict[str, frozenset[str]] = {}
         """By node group, the UIDs of the pods that plans leave out."""
+        self._seen, self._changed_at, self._left_out = UNSEEN, 0.0, dict(self.resting)
 
     async def run(self) -> None:
         """Plan until cancelled."""
         controller = self._controller
         ended, spent, planned = float("-inf"), 0.0, None
+        may_rest, seen = False, UNSEEN
         while True:
             await asyncio.sleep(LOOK)
+            if may_rest:
+                await self._rest(seen)
+            may_rest, latest = False, controller.revisions.latest
+            is_quiet = self._is_quiet() and not controller.revisions.changed(seen, [Topic.DECISIONS])
             # A standby plans too, and so knows the samples when it takes over.
             pause, factor, revision = *RARELY, None
             try:
                 if controller.obstacles():
                     self.latest = None
-                elif self._has_groups():
+                elif self._has_groups() and (self.latest is None or not is_quiet):
                     revision = await controller.ask(Engine.queue_revision)
                     pause, factor = CALMLY if revision == planned and self.latest is not None else EAGERLY
                 if controller.blind() or controller.now() < ended + max(pause, spent * factor):
                     continue
+                seen = latest
+                before, has_waiters = self.latest, bool(await controller.ask(Engine.waiting))
                 self.latest, spent = await self._plan()
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)
+                if self.latest != before:
+                    controller.revisions.note([Topic.SCALE_UP])
+                may_rest = not has_waiters and (is_quiet or not self._has_groups())
             except Exception:
                 # Allocation must not depend on this.
                 log.exception("planning failed")
@@ -62,6 +83,19 @@ class Planning:
                 self.latest, spent = None, 5.0
                 await asyncio.sleep(spent)  # also an error before the plan must not flood the log
             ended, planned = controller.now(), revision
+
+    def _is_quiet(self) -> bool:
+        """Whether nothing has changed for so long that the next plan has the latest samples."""
+        revisions, now = self._controller.revisions, self._controller.now()
+        if revisions.changed(self._seen, _TOPICS) or self.resting != self._left_out:
+            self._seen, self._changed_at, self._left_out = revisions.latest, now, dict(self.resting)
+        return now >= self._changed_at + QUIET
+
+    async def _rest(self, seen: int) -> None:
+        if self._has_groups():
+            await self._controller.revisions.wait(seen, (*_TOPICS, Topic.DECISIONS), LONGEST_REST)
+        else:
+            await self._controller.revisions.wait(seen, (NODE_GROUPS.kind, Topic.DECISIONS))
 
     async def _plan(self) -> tuple[ScaleUp | None, float]:
         """Return a plan and the seconds that the engine needed for it."""

@@ -1,7 +1,8 @@
 """Keeps the placeholders and the status of each node group as :mod:`steering` orders.
 
 kopf's handler starts a task for a group, because nodes, holders and plans change without an event of the
-group. The task ends when the group is gone. The garbage collector then deletes the placeholders.
+group. The task ends when the group is gone. The garbage collector then deletes the placeholders. While no
+deadline runs, it waits for a change.
 """
 
 from __future__ import annotations
@@ -23,8 +24,9 @@ from sharing_affinity.engine.scaling.steering import Orders, Steering
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
+from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, PODS
 from sharing_affinity.runtime.leader.take_over import Lead
+from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.events import About, Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times
@@ -46,6 +48,7 @@ ORPHANS: Final = 15.0
 """Seconds between two searches for placeholders without a group. A pod is deleted by the second."""
 UNKNOWN: Final = 90.0
 """Seconds for which a task waits until the engine knows its group."""
+_TOPICS: Final = (Topic.OBJECTS, Topic.POOLS, Topic.SCALE_UP)
 
 log = structlog.get_logger("node group")
 
@@ -88,14 +91,19 @@ class NodeGroups:
         """Delete placeholders that have lost their owner, as with `--cascade=orphan`. They would keep their
         nodes for ever. A group that is created again in time adopts them."""
         around, seen = self._around, set[str]()
+        revisions, swept = around.controller.revisions, UNSEEN
         while True:
             await asyncio.sleep(ORPHANS)
+            await revisions.wait(swept, (PODS.kind, NODE_GROUPS.kind))
+            swept, latest = UNSEEN, revisions.latest
             if around.controller.obstacles():
                 continue
             try:
                 pods = await around.controller.ask(lambda e: e.orphans(around.writes.placeholders.namespace))
                 before, seen = seen, {pod.meta.uid for pod in pods}
                 await around.writes.delete_orphans([pod for pod in pods if pod.meta.uid in before])
+                if not pods:
+                    swept = latest
             except (ApiError, NoAnswerError) as error:
                 log.warning("placeholders without a group not deleted", problem=str(error))
             except Exception:
@@ -113,10 +121,12 @@ class NodeGroups:
             fleet = engine.fleet(name, around.writes.placeholders.namespace, now())
             return fleet, time.thread_time() - began
 
-        pause = 0.0
+        pause, revisions, seen = 0.0, around.controller.revisions, UNSEEN
         while True:
             await asyncio.sleep(pause)
-            pause = ROUND
+            if group is not None:
+                await revisions.wait(seen, _TOPICS, group.check_at - now())
+            pause, seen, latest = ROUND, UNSEEN, revisions.latest
             if around.controller.obstacles():
                 continue
             try:
@@ -129,7 +139,8 @@ class NodeGroups:
                     continue
                 if group is None or group.term != around.lead.term:
                     group = _Group(around, around.lead.term)
-                await group.reconcile(fleet)
+                if await group.reconcile(fleet):
+                    seen = latest
                 pause = min(max(ROUND, seconds / SHARE), SLOWEST_ROUND)
             except (ApiError, NoAnswerError) as error:
                 log.warning("not reconciled, trying again", group=name, problem=str(error))
@@ -148,14 +159,15 @@ class _Group:
         self._around, self.term = around, term
         self._steering = Steering()
         self._problem: Problem | None = None
-        self._check_at = self._status_at = 0.0
+        self.check_at = self._status_at = 0.0
         self._written: dict[str, Any] = {}
 
-    async def reconcile(self, fleet: Fleet) -> None:
+    async def reconcile(self, fleet: Fleet) -> bool:
+        """Returns whether only a change can bring more work."""
         around, group, now = self._around, fleet.group, self._around.controller.now()
-        if now >= self._check_at:
+        if now >= self.check_at:
             self._note(group, await around.writes.problem(group))
-            return  # the fleet is old by now
+            return False  # the fleet is old by now
         plan = around.planning.latest
         needs = plan.groups.get(group.name) if plan is not None else None
         waiting = needs.pods if needs is not None else 0
@@ -174,8 +186,10 @@ class _Group:
             orders.pending += asked
             message = f"asked for {asked} node(s); {waiting} pod(s) wait"
             self._tell(group, GroupReason.REQUESTED, message, warning=False)
-        if needs is not None:
-            await self._show(fleet, orders, waiting)
+        is_shown = needs is not None and await self._show(fleet, orders, waiting)
+        return is_shown and not (
+            self._problem or around.planning.resting[group.name] or _is_moving(fleet, orders, now)
+        )
 
     async def _carry_out(self, fleet: Fleet, orders: Orders) -> int:
         if self._problem is not None:
@@ -194,14 +208,15 @@ class _Group:
         if problem is not None and problem != self._problem:
             log.warning("no placeholders", group=group.name, problem=problem[1])
         self._problem = problem
-        self._check_at = self._around.controller.now() + (RECHECK if problem is None else RETRY)
+        self.check_at = self._around.controller.now() + (RECHECK if problem is None else RETRY)
 
     def _tell(self, group: NodeGroup, reason: GroupReason, message: str, *, warning: bool = True) -> None:
         (log.warning if warning else log.info)(message, group=group.name)
         about = About(names.NODE_GROUP_KIND, "", group.name, group.meta.uid)
         self._around.recorder.emit(about, reason, message, warning=warning)
 
-    async def _show(self, fleet: Fleet, orders: Orders, waiting: int) -> None:
+    async def _show(self, fleet: Fleet, orders: Orders, waiting: int) -> bool:
+        """Returns whether the stored status is up to date."""
         around, group, now = self._around, fleet.group, self._around.controller.now()
         problem = self._problem
         if group.unsupported:
@@ -218,7 +233,7 @@ class _Group:
             limited=orders.limited,
         )
         if status == self._written or not around.lead.leading or now < self._status_at:
-            return
+            return status == self._written
         self._status_at = now + STATUS
         try:
             stored = await around.client.request("GET", NODE_GROUPS.item("", group.name))
@@ -231,5 +246,13 @@ class _Group:
         except (ApiError, NoAnswerError) as error:
             # Holders need their keep pods all the same.
             log.debug("status not written", group=group.name, problem=str(error))
-            return
+            return False
         self._written = status
+        return True
+
+
+def _is_moving(fleet: Fleet, orders: Orders, now: float) -> bool:
+    """Whether a write is under way, or time alone can change the orders."""
+    writes = orders.delete or orders.keep or orders.block or orders.ask
+    awaits_pods = fleet.keeps.keys() & fleet.unused.keys()
+    return bool(writes or fleet.asks or awaits_pods or fleet.has_ending or now < orders.pause.until)

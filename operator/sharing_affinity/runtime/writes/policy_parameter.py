@@ -25,16 +25,18 @@ from sharing_affinity.pools import Pool
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import APPLY, MERGE_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLASSES, CONFIG_MAPS, METADATA
+from sharing_affinity.runtime.kube.kinds import CLASSES, CONFIG_MAPS, DRIVERS, METADATA, SLICES, TAINT_RULES
+from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions
 
 NAME: Final = "sharing-affinity-fenced-classes"
 """The ConfigMap of earlier versions."""
 INTERVAL: Final = 1.0
-"""Seconds between two searches."""
+"""Minimum seconds between two searches."""
 CHECK: Final = 60.0
 """Seconds after which the stored objects are read again."""
 _PARAMETER: Final = CLASSES.item("", policy_parameter.NAME)
 _DEFINITION: Final = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{METADATA.resource}"
+_TOPICS: Final = tuple(kind.kind for kind in (CLASSES, SLICES, METADATA, DRIVERS, TAINT_RULES))
 
 log = structlog.get_logger("policy-parameter")
 
@@ -48,7 +50,7 @@ class _Wanted(NamedTuple):
 
 
 class PolicyParameter:
-    """See the module. ``ask``, ``blind`` and ``now`` are the controller's."""
+    """See the module. ``ask``, ``blind``, ``now`` and ``revisions`` are the controller's."""
 
     def __init__(
         self,
@@ -60,23 +62,31 @@ class PolicyParameter:
         leading: Callable[[], bool],
         now: Callable[[], float],
         self_tainting: Collection[str] = (),
+        revisions: Revisions | None = None,
     ) -> None:
         self._client, self._config_map = client, CONFIG_MAPS.item(namespace, NAME)
         self._ask, self._blind, self._leading, self._now = ask, blind, leading, now
         self._self_tainting, self._classes = self_tainting, FencedClasses()
+        self._revisions = revisions
 
     async def run(self) -> None:
         """Keep the parameter up to date until cancelled."""
         stored: _Wanted | None = None
         read_at, problem = 0.0, ""
+        revisions, seen = self._revisions or Revisions(), UNSEEN
         while True:
             await asyncio.sleep(INTERVAL)
+            if self._revisions is not None:
+                await revisions.wait(seen, _TOPICS, read_at + CHECK - self._now() if stored else CHECK)
+            seen, latest = UNSEEN, revisions.latest
             if self._blind():
                 continue
-            seen = await self._ask(lambda engine: (*engine.published(), Declarations.of(engine.inventory())))
+            is_behind, *found = await self._ask(_look)
+            if not is_behind:
+                seen = latest
             # In a thread, since one selector may take as long as its cost limit allows. A standby searches as
             # well: the first search takes longest, and a new leader has other work.
-            wanted = await asyncio.to_thread(self._search, *seen)
+            wanted = await asyncio.to_thread(self._search, *found)
             if not self._leading():
                 stored = None
                 continue
@@ -92,6 +102,7 @@ class PolicyParameter:
                     problem = str(error)
                     log.warning("the parameter of the admission policies is not up to date", problem=problem)
                 await asyncio.sleep(5 * INTERVAL)
+                seen = UNSEEN
                 continue
             stored, read_at, problem = wanted, self._now(), ""
 
@@ -130,6 +141,11 @@ class PolicyParameter:
         if change := dict.fromkeys(sorted(classes - found), "") | dict.fromkeys(sorted(found - classes)):
             body = {"data": change}
             await self._client.request("PATCH", self._config_map, content_type=MERGE_PATCH, body=body)
+
+
+def _look(engine: Engine) -> tuple[bool, tuple[DeviceClass, ...], tuple[Pool, ...], Declarations]:
+    """The first value says whether work is left. A rule for many pools reaches them step by step."""
+    return engine.extract(0) > 0, *engine.published(), Declarations.of(engine.inventory())
 
 
 def _ours(stored: Mapping[str, Any]) -> dict[str, str]:

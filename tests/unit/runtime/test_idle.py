@@ -1,0 +1,204 @@
+"""The tasks beside the control loop rest while nothing changes, and wake up when something does."""
+
+import asyncio
+import time
+from collections import Counter
+from contextlib import asynccontextmanager
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+from harness import objects as o
+from harness.apps import template
+from harness.background import in_background
+from harness.loops import Loops
+from harness.node_groups import POOL, node_group
+from harness.worlds import START
+
+from sharing_affinity import locks
+from sharing_affinity.api.extended_resources import Shape
+from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL
+from sharing_affinity.api.placeholders import Placeholders
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine import Engine, Options
+from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.runtime.kube.kinds import PODS
+from sharing_affinity.runtime.reporting import others_affected
+
+SCANS = ("inventory", "published", "mixed_devices", "driver_statuses", "scale_up", "fleet", "orphans")
+EVERYTHING = Options(lock_preemption=LockPreemption.EVICT, repack=True)
+TEMPLATE_READS = ("GET", "resourceclaimtemplates")
+
+
+@pytest.fixture
+def calls(monkeypatch):
+    counted = Counter()
+
+    def count(owner, name):
+        original = getattr(owner, name)
+
+        def counting(*arguments, **named):
+            counted[name] += 1
+            return original(*arguments, **named)
+
+        monkeypatch.setattr(owner, name, counting)
+
+    for name in SCANS:
+        count(Engine, name)
+    count(others_affected, "replay")
+    monkeypatch.setattr(time, "thread_time", float)
+    return counted
+
+
+def holder(name, subnet="a", device="eth1"):
+    return o.allocated(o.claim(name, subnet), device), o.pod(name, nodeName="node-a")
+
+
+def adopted():
+    converting = o.device_class()
+    converting["metadata"]["labels"] = {EXTENDED_RESOURCES_LABEL: "convert"}
+    devices = o.device_slice([o.device(name, fence=False) for name in ("eth1", "eth2")])
+    fence = o.affinity_driver(), o.fence_rule(added="2025-01-01T00:00:00Z")
+    return converting, o.node(labels=POOL), devices, *fence, *holder("holder")
+
+
+@asynccontextmanager
+async def at_rest(calls, *raws, group=False, **more):
+    loops = Loops(EVERYTHING, **more)
+    async with in_background(*loops.all()):
+        await loops.show(*raws, *[node_group()] * group)
+        if group:
+            fleet = await loops.controller.ask(lambda engine: engine.fleet("nics", Placeholders().namespace))
+            keep = Placeholders().keep_pod(fleet.group, "node-a")
+            await loops.show({**keep, "metadata": {**keep["metadata"], "uid": "keep"}})
+        await asyncio.sleep(45)
+        calls.clear()
+        yield loops
+
+
+@pytest.mark.parametrize("leading", [True, False])
+async def test_with_all_features_on_each_task_looks_about_once_a_minute(leading, calls):
+    async with at_rest(calls, *adopted(), group=True, leading=leading):
+        await asyncio.sleep(120)
+    assert calls["replay"] == calls["mixed_devices"] == calls["orphans"] == 0
+    assert calls.pop("inventory") <= 2 + 120 / others_affected.PAUSE
+    assert max(calls.values()) <= 4, calls
+
+
+async def test_features_that_are_off_do_not_follow_the_pods(calls):
+    async with at_rest(calls, o.device_class(), *o.equipped("node-a")) as loops:
+        for number in range(10):
+            await loops.show(o.pod(f"plain-{number}", nodeName="node-a", resourceClaims=[]))
+            await asyncio.sleep(1)
+    assert not any(calls[name] for name in ("inventory", "published", "mixed_devices", "scale_up", "replay"))
+
+
+async def test_a_pod_that_waits_for_good_is_planned_rarely(calls):
+    async with at_rest(calls, *adopted(), o.claim("odd", "a"), o.pod("odd", **o.cpu("99")), group=True):
+        await asyncio.sleep(60)
+    assert 0 < calls["scale_up"] <= 8
+
+
+async def test_a_template_is_looked_for_at_once_and_without_a_scan(calls):
+    async with at_rest(calls, *adopted()) as loops:
+        entry = {"name": "nic", "resourceClaimTemplateName": Shape(o.CLASS, (1,)).name}
+        loops.client.requests.clear()
+        await loops.show(o.pod("new", resourceClaims=[entry], schedulingGates=[{"name": "queue"}]))
+        await asyncio.sleep(0.1)
+        assert loops.client.requests[TEMPLATE_READS]
+        assert not calls["inventory"]
+        await loops.gone("Pod", "default", "new")
+        assert not await loops.controller.ask(lambda engine: engine.workloads.objects.template_users)
+
+
+async def test_mixed_keys_are_found_without_a_look_at_other_devices(calls, monkeypatch):
+    async with at_rest(calls, *adopted(), *holder("other", device="eth2")) as loops:
+        monkeypatch.setattr(locks.Ledger, "devices", None)
+        loops.client.requests.clear()
+        await loops.show(*holder("odd", "b"))
+        await asyncio.sleep(2.5)
+        assert loops.metric("mixed_devices") == 1
+        assert loops.client.requests["PATCH", "sharingaffinitydrivers"] == 1
+        await loops.gone("ResourceClaim", "default", "odd")
+        await asyncio.sleep(2.5)
+        assert loops.metric("mixed_devices") == 0
+
+
+async def test_a_new_leader_looks_at_everything(calls):
+    async with at_rest(calls, *adopted(), *holder("odd", "b"), leading=False) as loops:
+        loops.lead.leading = True
+        await asyncio.sleep(4)
+        assert loops.metric("mixed_devices") == 1
+        assert loops.client.requests["PATCH", "deviceclasses"]
+        loops.lead.leading = False
+        await asyncio.sleep(4)
+        assert loops.metric("mixed_devices") == 0
+
+
+async def test_the_parameter_follows_a_rule_that_reaches_its_pools_step_by_step(calls, monkeypatch):
+    slices = [o.device_slice([o.device(fence=False)], pool=f"node-{number}") for number in range(40)]
+    async with at_rest(calls, o.device_class(), *slices) as loops:
+        with monkeypatch.context() as slow:
+            slow.setattr(Engine, "extract", lambda *_: 1)
+            slow.setattr("sharing_affinity.runtime.controller.SLICE", 0.0)
+            slow.setattr(loops.controller, "_gathering", lambda: 0.1)
+            await loops.show(o.fence_rule())
+            await asyncio.sleep(3)
+        loops.client.requests.clear()
+        await asyncio.sleep(3)
+        assert loops.client.requests["PATCH", "deviceclasses"] == 1
+
+
+async def test_a_node_group_asks_at_once_for_a_new_pod(calls):
+    async with at_rest(calls, *adopted(), *holder("other", device="eth2"), group=True) as loops:
+        await loops.show(o.claim("new", "b"), o.pod("new"))
+        await asyncio.sleep(2)
+        assert loops.metric("node_group_waiting_pods", group="nics") == 1
+
+
+async def test_a_node_group_notices_that_a_holder_is_overdue(calls):
+    _, pod = holder("holder")
+    pod["metadata"]["deletionTimestamp"] = format_time(START + 50)
+    async with at_rest(calls, *adopted()[:-1], pod, group=True) as loops:
+        loops.client.carry_out = AsyncMock(return_value=0)
+        await asyncio.sleep(7)
+        assert loops.client.carry_out.call_args.args[1].delete
+
+
+async def test_a_replay_follows_pods_and_also_templates_which_are_not_watched(calls, monkeypatch):
+    async with at_rest(calls, *adopted()) as loops:
+        await loops.show(*holder("second"))
+        await asyncio.sleep(50)
+        assert calls["replay"] == 1
+        new = {**template("", o.claim("")["spec"]), "metadata": o.meta("new", "default")}
+        monkeypatch.setattr(others_affected.snapshot, "read", AsyncMock(return_value=[new]))
+        await asyncio.sleep(50)
+        assert calls["replay"] == 2
+
+
+def listing():
+    status = SimpleNamespace(synced=False, problem="", lists=0)
+    return SimpleNamespace(kind=PODS, status=status, fresh=True, age=float)
+
+
+async def test_nothing_is_judged_before_the_lists_have_ended(calls):
+    loops = Loops(EVERYTHING, feeds=[feed := listing()])
+    async with in_background(*loops.all()):
+        await loops.show(*adopted(), node_group())
+        await asyncio.sleep(20)
+        assert not calls
+        assert not loops.client.requests
+        feed.status.synced = True
+        await asyncio.sleep(20)
+        assert all(calls[name] for name in (*SCANS, "replay"))
+
+
+@pytest.mark.parametrize(("seconds", "message"), [(5, "has no value"), (40, "did not finish")])
+async def test_a_new_fence_waits_for_the_lists_but_not_for_ever(seconds, message, calls):
+    loops = Loops(feeds=[feed := listing()])
+    async with in_background(loops.controller.run()):
+        await loops.show(*adopted())
+        asyncio.get_running_loop().call_later(seconds, setattr, feed.status, "synced", True)
+        assert message in await loops.others.show(o.DRIVER, "uid", 1)
+        assert loops.controller.now() - START == pytest.approx(min(seconds, others_affected.LIMIT), abs=1)
+    assert calls["replay"] == (seconds < others_affected.LIMIT)
