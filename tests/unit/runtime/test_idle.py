@@ -202,3 +202,16 @@ async def test_a_new_fence_waits_for_the_lists_but_not_for_ever(seconds, message
         assert message in await loops.others.show(o.DRIVER, "uid", 1)
         assert loops.controller.now() - START == pytest.approx(min(seconds, others_affected.LIMIT), abs=1)
     assert calls["replay"] == (seconds < others_affected.LIMIT)
+
+
+async def test_without_waiting_pods_a_change_costs_two_plans_and_reaches_the_samples(calls):
+    async with at_rest(calls, *adopted(), *holder("other", device="eth2"), group=True) as loops:
+        for slots in ("8", "1"):  # the second change comes just after a refresh of the samples
+            await loops.show(o.device_slice([o.device(n, slots, fence=False) for n in ("eth1", "eth2")]))
+            await asyncio.sleep(1)
+        await asyncio.sleep(15)
+        assert calls["scale_up"] == 3
+        await loops.gone("Node", "", "node-a")
+        await loops.show(*(raw for name in "xyz" for raw in (o.claim(name, "b"), o.pod(name))))
+        await asyncio.sleep(2)
+        assert len(loops.planning.latest.groups["nics"].nodes) == 2

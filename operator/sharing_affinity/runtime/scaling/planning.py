@@ -1,6 +1,7 @@
 """Plans the missing nodes again and again, in slices between the decisions.
 
-Planning rests while no pod waits. With node groups, it first takes the last changes into the samples.
+Planning rests while no pod waits. With node groups, one further plan takes the last changes into the
+samples.
 """
 
 from __future__ import annotations
@@ -25,14 +26,15 @@ SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine. The pause after it is as long."""
 EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
-RARELY: Final = (10.0, 100)
+RARELY: Final = (IDLE_REFRESH, 100)
 """The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, when
 they have not, and if no node group depends on the plan or nothing at all has changed."""
 LOOK: Final = 0.25
-QUIET: Final = IDLE_REFRESH + 2.0
-"""Seconds after a change by which a plan has refreshed the samples."""
+QUIET: Final = 10.0
+"""Seconds without a change after which waiting pods are planned rarely."""
 LONGEST_REST: Final = 60.0
 _TOPICS: Final = (Topic.OBJECTS, Topic.POOLS)
+_ALL: Final = (*_TOPICS, Topic.DECISIONS)
 
 log = structlog.get_logger("scale-up")
 
@@ -51,13 +53,13 @@ class Planning:
         """Plan until cancelled."""
         controller = self._controller
         ended, spent, planned = float("-inf"), 0.0, None
-        may_rest, seen = False, UNSEEN
+        may_rest, has_waiters, seen = False, False, UNSEEN
         while True:
             await asyncio.sleep(LOOK)
             if may_rest:
                 await self._rest(seen)
             may_rest, latest = False, controller.revisions.latest
-            is_quiet = self._is_quiet() and not controller.revisions.changed(seen, [Topic.DECISIONS])
+            is_quiet = (self._is_quiet() or not has_waiters) and not controller.revisions.changed(seen, _ALL)
             # A standby plans too, and so knows the samples when it takes over.
             pause, factor, revision = *RARELY, None
             try:
@@ -85,7 +87,7 @@ class Planning:
             ended, planned = controller.now(), revision
 
     def _is_quiet(self) -> bool:
-        """Whether nothing has changed for so long that the next plan has the latest samples."""
+        """Whether nothing has changed for a while. Repeated refusals do not count."""
         revisions, now = self._controller.revisions, self._controller.now()
         if revisions.changed(self._seen, _TOPICS) or self.resting != self._left_out:
             self._seen, self._changed_at, self._left_out = revisions.latest, now, dict(self.resting)
@@ -93,7 +95,7 @@ class Planning:
 
     async def _rest(self, seen: int) -> None:
         if self._has_groups():
-            await self._controller.revisions.wait(seen, (*_TOPICS, Topic.DECISIONS), LONGEST_REST)
+            await self._controller.revisions.wait(seen, _ALL, LONGEST_REST)
         else:
             await self._controller.revisions.wait(seen, (NODE_GROUPS.kind, Topic.DECISIONS))
 
