@@ -13,7 +13,7 @@ from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.extractors import Extractor, read_extractors
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.quantity import ZERO, Quantity
-from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.reader import Reader, once
 from sharing_affinity.api.selectors import NodeSelector, read_node_selector, unknown_in_node_selector
 from sharing_affinity.api.taints import Taint, read_taint
 
@@ -149,6 +149,19 @@ def _part(read: Callable[[Reader, list[str]], T], reader: Reader, unsupported: l
         return unread
 
 
+def _capacities(reader: Reader) -> tuple[Mapping[str, Any], dict[str, Capacity], list[str]]:
+    unsupported: list[str] = []
+    capacities = {
+        sys.intern(str(name)): _part(_capacity, reader.obj(str(name)), unsupported, _UNREAD)
+        for name in reader.data
+    }
+    return reader.data, capacities, unsupported
+
+
+_equal_capacities: Final = once(_capacities)
+"""Devices of one model share their capacities, so a decision rounds a request once for all of them."""
+
+
 def _device(reader: Reader, driver: str) -> Device:
     unsupported = list(reader.unknown(*_DEVICE_FIELDS))
     attributes, capacity = reader.obj("attributes"), reader.obj("capacity")
@@ -157,17 +170,16 @@ def _device(reader: Reader, driver: str) -> Device:
     for taint in reader.each("taints"):
         unsupported.extend(taint.unknown("key", "value", "effect", "timeAdded"))
     counters = reader.many("consumesCounters", lambda r: _part(_use, r, unsupported, CounterUse("", {})))
-    capacities = {
-        sys.intern(str(name)): _part(_capacity, capacity.obj(str(name)), unsupported, _UNREAD)
-        for name in capacity.data
-    }
+    capacity_json, capacities, unknown = _equal_capacities(capacity)
+    if unknown:  # their paths differ between devices
+        unsupported += _capacities(capacity)[2]
     conditions = reader.texts("bindingConditions") if reader.has("bindingConditions") else None
     allow_multiple = reader.flag("allowMultipleAllocations")
     visible = (attributes.data, capacity.data, allow_multiple)
     return Device(
         name=sys.intern(reader.text("name", reader.path if unsupported else None)),
         attributes=attributes.data,
-        capacity_json=capacity.data,
+        capacity_json=capacity_json,
         capacity=capacities,
         allow_multiple=allow_multiple,
         taints=reader.many("taints", read_taint),

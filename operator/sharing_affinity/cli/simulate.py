@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import sys
 from collections.abc import Sequence
 from typing import Any
 
@@ -117,7 +116,7 @@ def run(args: argparse.Namespace) -> int:
     warn(in_turn.shortfall(simulation))
     content = simulation.as_json()
     if args.output in ("json", "yaml"):
-        sys.stdout.write(formats.as_text(content, args.output))
+        formats.write(content, args.output)
         return GOOD
     if args.cluster:
         content = _what_if.of_pending_pods(simulation, content)

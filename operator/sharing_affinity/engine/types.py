@@ -203,6 +203,7 @@ class Waste(NamedTuple):
 
     @property
     def total(self) -> float:
+        """Rounded, so that nodes which hardly differ are equal."""
         return round(self.stranded + self.rest + self.whole, 3)
 
 

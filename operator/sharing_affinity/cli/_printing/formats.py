@@ -11,6 +11,7 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Iterable, Sequence
+from itertools import islice
 from typing import Any, Final
 
 RED, GREEN, YELLOW = 31, 32, 33
@@ -29,6 +30,17 @@ def as_text(content: Any, form: str, one_line: bool = False) -> str:
     import yaml
 
     return yaml.safe_dump(content, sort_keys=False, allow_unicode=True, width=110)
+
+
+def write(content: Any, form: str) -> None:
+    """Print a large answer. JSON that is made at once takes seven times its size in memory."""
+    if form != "json":
+        sys.stdout.write(as_text(content, form))
+        return
+    pieces = json.JSONEncoder(indent=2, ensure_ascii=False).iterencode(content)
+    while text := "".join(islice(pieces, 10_000)):
+        sys.stdout.write(text)
+    sys.stdout.write("\n")
 
 
 def width() -> int:

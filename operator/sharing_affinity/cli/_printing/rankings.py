@@ -27,6 +27,6 @@ def show(pod: str, node: str, ranking: Ranking) -> None:
     rows = [(plugin, *(str(n.scores[plugin]) for n in nodes)) for plugin in nodes[0].scores]
     rows += [("total", *(str(n.total) for n in nodes)), ("new locks", *(str(n.new_locks) for n in nodes))]
     if wastes := [n.waste for n in nodes if n.waste is not None]:
-        rows += [(title, *(f"{getattr(w, part) + 0.0:.3f}" for w in wastes)) for title, part in _WASTE]
+        rows += [(title, *(f"{getattr(w, part):z.3f}" for w in wastes)) for title, part in _WASTE]
     more = f" ({_SHOWN} of {len(ranking.nodes)} nodes)" if len(ranking.nodes) > _SHOWN else ""
     formats.table("", (f"SCORE{more}", *(n.node for n in nodes)), rows)

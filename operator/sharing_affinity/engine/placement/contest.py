@@ -46,7 +46,9 @@ class _Entry:
     needed: bool = False
     """Whether pending pods need the clean devices of the node."""
     waste: Waste | None = None
-    opened: list[Supply] | None = None
+    opens: bool | None = None
+    """Whether the pod needs a clean device there. ``None``: this and ``locks`` are not known yet."""
+    locks: int = 0
 
 
 class Contest:
@@ -61,6 +63,7 @@ class Contest:
         claims = attempt.pod_claims
         listed = [r.first_available for claim in claims.ours for r in claim.requests]
         self._listed = list(compress(supplies, listed))
+        self._first_ways = [(r[0], ways[0]) for r, ways in zip(claims.alternatives, supplies, strict=True)]
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared = 1, 0
@@ -83,7 +86,7 @@ class Contest:
             order = self._order(entries, table)
             best = self._confirm([entries[index] for index in order])
             if best is not None and (best.solution.new_locks or prefers) and state.options.packing:
-                spreads = self._spreads and not entries[order[0]].needed
+                spreads = self._spreads and bool(self._scorer.spread) and not entries[order[0]].needed
                 spreads = spreads and packing.keeps_reserve(state, self._attempt.pod, best.solution)
                 if spreads and self._limited and (rival := self._demand.rival(best.node, best.solution)):
                     for entry in entries:
@@ -118,16 +121,16 @@ class Contest:
             entry = entries[index]
             if stated[index] < best:
                 return (-stated[index],)  # it can win only after a failed search, which ranks all again
-            name = entry.node.meta.name
+            name, locks = entry.node.meta.name, self._new_locks(entry)
             if entry.waste is None:
                 entry.waste = gauge.waste(entry.node, self._ways(entry))
             # Beyond its limit, default spreading only chooses among the devices that are in use.
-            sharing = (1,) if self._opened(entry) else (0, -spread[index], self._scorer.replicas.get(name, 0))
+            sharing = (1,) if entry.opens else (0, -spread[index], self._scorer.replicas.get(name, 0))
             return (
                 -stated[index],
                 entry.needed,
                 -spread[index] if self._spreads else 0,
-                self._new_locks(entry),
+                locks,
                 sharing,
                 name == self._last,
                 entry.waste.total,
@@ -138,19 +141,13 @@ class Contest:
 
         return sorted(range(len(entries)), key=rank) if len(entries) > 1 else [0]
 
-    def _opened(self, entry: _Entry) -> list[Supply]:
-        """The requests that need a clean device on a node."""
-        if entry.opened is None:
-            entry.opened = [way for _, way in self._ways(entry) if entry.node.meta.name not in way.packed]
-        return entry.opened
-
     def _ways(self, entry: _Entry) -> list[tuple[Alternative, Supply]]:
         """The alternative of each request that the index promises on a node."""
-        found = []
-        for request, ways in zip(self._attempt.pod_claims.alternatives, self._supplies, strict=True):
-            index = _first_way(ways, entry.node.name) if len(ways) > 1 else 0
-            found.append((request[index], ways[index]))
-        return found
+        if not self._listed:
+            return self._first_ways
+        indexes = [_first_way(ways, entry.node.name) for ways in self._supplies]
+        requests = zip(indexes, self._attempt.pod_claims.alternatives, self._supplies, strict=True)
+        return [(request[index], ways[index]) for index, request, ways in requests]
 
     def _fewest_locks(self, order: Sequence[_Entry]) -> Winner | None:
         """As `_confirm`, for the first entry among those with the fewest new locks."""
@@ -225,9 +222,11 @@ class Contest:
 
     def _new_locks(self, entry: _Entry) -> int:
         """How many devices the pod locks on a node. Before the search, the least number that is possible."""
-        if entry.solution is not None:
-            return entry.solution.new_locks
-        return sum({way.lock: way.devices for way in self._opened(entry) if way.lock}.values())
+        if entry.opens is None:
+            name = entry.node.meta.name
+            opened = {way.lock: way.devices for _, way in self._ways(entry) if name not in way.packed}
+            entry.opens, entry.locks = bool(opened), sum(opened.values()) - opened.get(frozenset(), 0)
+        return entry.locks if entry.solution is None else entry.solution.new_locks
 
     def _search(self, entry: _Entry) -> bool:
         """Replace the promise of an entry by the result of a search. Returns whether its scores stand."""

@@ -40,6 +40,8 @@ _SOME: Final = 3
 """Nodes to take from each zone, and for each preference."""
 _AREAS: Final = 4
 """After this many areas, only those of another zone are sampled."""
+_WHOLE: Final = 5
+"""Whole nodes to take."""
 _SIZES: Final = 16
 """Maximum number of node sizes to try."""
 _LISTS: Final = 8
@@ -81,7 +83,7 @@ class Sample:
             if self._only_packing_counts():
                 packed, by_waste = choice.supplies[0][0].packed, self._scorer.by_waste
                 names = packed.kept(packed.tightest(self._start)) if by_waste else packed.names(self._start)
-                wanted = ALL_NODES if small else _TIGHT if by_waste else _PLAIN
+                wanted = (_PLAIN if small else _TIGHT) if by_waste else ALL_NODES if small else _PLAIN
                 if state.surroundings.shunned:
                     names = filterfalse(self._is_shunned, names)
                 while batch := self._take(names, wanted, len(state.nodes)):
@@ -173,7 +175,7 @@ class Sample:
         for size in sorted(sizes, key=shares.__getitem__, reverse=True)[:_SIZES]:
             names = islice(rotated(fill.whole[size], self._start), _PLAIN)
             found += self._take(tier.kept(names, avoided), 1, _SOME)
-            if len(found) == _PLAIN:
+            if len(found) == _WHOLE:
                 break
         return found
 

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from math import inf, sqrt
-from typing import Final, NamedTuple, cast
+from typing import Final, cast
 
 from sharing_affinity.allocator import capacity
 from sharing_affinity.allocator.capacity import DEVICE
@@ -25,8 +25,11 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Supply, is_local
 from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.state.fill import Devices, Size
+from sharing_affinity.engine.state.node_index import Place
 from sharing_affinity.engine.types import Waste
 
+_Need = tuple[str, float | None, int]
+"""A resource, the mean amount for one device if pods have shown it, and the request of the pod."""
 _VARIANCE: Final = 0.16
 """Pods differ, so a node that has just enough for average pods may still strand devices. This is the
 variance for each free device."""
@@ -46,14 +49,6 @@ def counts(attempt: Attempt) -> bool:
     return any(map(is_local, attempt.pod_claims.alternatives))
 
 
-class _Take(NamedTuple):
-    """What a request takes on a node, and leaves on its devices, in parts of `DEVICE`."""
-
-    driver: str
-    amount: int
-    rest: int
-
-
 class Gauge:
     """Estimates the waste of one pod from the indexes, without a search."""
 
@@ -62,6 +57,7 @@ class Gauge:
         self._fill = attempt.state.fill
         self._fill.refresh()
         self._shares: dict[tuple[int, int], int] = {}
+        self._needs: dict[tuple[str, int], list[_Need]] = {}
 
     def waste(self, node: Node, ways: Sequence[tuple[Alternative, Supply]]) -> Waste:
         """``ways`` has the alternative that each request gets on the node."""
@@ -71,33 +67,22 @@ class Gauge:
         amounts: dict[str, int] = {}
         rest = 0
         for way, supply in ways:
-            if (take := self._take(name, way, supply)) is not None:
-                amounts[take.driver] = amounts.get(take.driver, 0) + take.amount
-                rest += take.rest
+            if way.spec.admin or not way.matches or name not in (where := way.matches[0].where).stocks:
+                continue
+            stock = where.stocks[name][0]
+            driver, share = stock.pool.driver, self._share(way, stock)
+            count = len(stock.matching) if way.spec.mode == "All" else supply.devices
+            amounts[driver] = amounts.get(driver, 0) + count * share
+            if 0 < share < DEVICE:
+                rest += count * (_room(where.places[driver, stock.pool.name], supply, share) - share)
         stranded, free = 0.0, 0
         for devices in fill.devices:
-            amount = min(amounts.get(devices.driver, 0), devices.free)
-            stranded += self._growth(node, devices, amount) if devices.free else 0
-            free += devices.free - amount
+            if devices.free:
+                amount = min(amounts.get(devices.driver, 0), devices.free)
+                stranded += self._growth(node, devices, amount)
+                free += devices.free - amount
         whole = self._whole(fill.size, free / DEVICE) if fill.whole else 0
-        return Waste(round(stranded, 3), round(rest / DEVICE, 3), round(whole, 3), free / DEVICE)
-
-    def _take(self, node: str, way: Alternative, supply: Supply) -> _Take | None:
-        if way.spec.admin or not way.matches or node not in (where := way.matches[0].where).stocks:
-            return None
-        stock = where.stocks[node][0]
-        driver, share = stock.pool.driver, self._share(way, stock)
-        count = len(stock.matching) if way.spec.mode == "All" else supply.devices
-        room = DEVICE
-        if 0 < share < DEVICE:
-            place = where.places[stock.pool.driver, stock.pool.name]
-            for _, keys in cast("frozenset[tuple[str, KeyMap]]", supply.lock) or ((driver, ()),):
-                for name, (left, _) in place.keys.get(keys, {}).items():
-                    if name in place.total and (total := place.total[name][0]):
-                        room = min(room, DEVICE * left // total)
-        return _Take(
-            driver, count * share, count * ((room if room >= share else DEVICE) - share) if share else 0
-        )
+        return Waste(stranded, rest / DEVICE, whole, free / DEVICE)
 
     def _share(self, way: Alternative, stock: Stock) -> int:
         """The part that a request takes of a pool's first matching device."""
@@ -108,7 +93,7 @@ class Gauge:
             return 0
         if not device.allow_multiple:
             return DEVICE
-        key = id(way), id(device.capacity_json)
+        key = id(way), id(device.capacity)
         if key not in self._shares:
             self._shares[key], version = DEVICE, self._state.options.kubernetes_version
             with suppress(capacity.CapacityError):  # the search reports it
@@ -118,37 +103,52 @@ class Gauge:
 
     def _growth(self, node: Node, devices: Devices, amount: int) -> float:
         """How many more of a driver's devices are stranded once the pod takes ``amount`` of them."""
-        sums, load = self._fill.sums, self._state.usage.load(node.meta.name).amounts
-        used = sums.get((devices.driver, "used"), 0) + amount
+        key, sizes = (devices.driver, amount), node.allocatable
+        if key not in self._needs:
+            self._needs[key] = self._needs_of(*key)
+        load, free = self._state.usage.load(node.meta.name).amounts, devices.free / DEVICE
         fed_before = fed_after = inf
-        for resource in ("cpu", "memory"):
-            if not (size := node.allocatable.get(resource)):
-                continue
-            asked = self._requests.get(resource, 0)
-            if used:
-                need = (sums.get((devices.driver, resource), 0) + (asked if amount else 0)) * DEVICE / used
-            else:  # no pod has shown what a device needs, so each gets its part of the node
-                need = size * DEVICE / devices.free
-            if need:
-                left = size - load.get(resource, 0)
-                fed_before, fed_after = min(fed_before, left / need), min(fed_after, (left - asked) / need)
+        for resource, need, asked in self._needs[key]:
+            if size := sizes.get(resource):
+                # Before any pod has shown what a device needs, each gets its part of the node.
+                each, left = need or size / free, size - load.get(resource, 0)
+                fed_before, fed_after = min(fed_before, left / each), min(fed_after, (left - asked) / each)
         if fed_before == inf:
             return 0
-        return _stranded((devices.free - amount) / DEVICE, fed_after) - _stranded(
-            devices.free / DEVICE, fed_before
-        )
+        return _stranded(free - amount / DEVICE, fed_after) - _stranded(free, fed_before)
+
+    def _needs_of(self, driver: str, amount: int) -> list[_Need]:
+        sums, found = self._fill.sums, []
+        used = sums.get((driver, "used"), 0) + amount
+        for resource in ("cpu", "memory"):
+            asked = self._requests.get(resource, 0)
+            total = sums.get((driver, resource), 0) + (asked if amount else 0)
+            if total or not used:
+                found.append((resource, total * DEVICE / used if used else None, asked))
+        return found
 
     def _whole(self, size: Size, left: float) -> float:
-        shares = self._whole_shares
-        as_large = sum(
-            [len(names) for other, names in self._fill.whole.items() if other.devices >= size.devices]
-        )
-        scarcity = 1 - shares[size] / max(shares.values())
+        scarcity, as_large = self._whole_sizes[size]
         return _WHOLE + _SCARCE * scarcity + _LAST * left / size.devices / as_large
 
     @cached_property
-    def _whole_shares(self) -> dict[Size, float]:
-        return self._fill.whole_shares()
+    def _whole_sizes(self) -> dict[Size, tuple[float, int]]:
+        """For each size, how far it lags behind the least used one, and the whole nodes that are as large."""
+        shares, count = self._fill.whole_shares(), 0
+        most, as_large = max(shares.values()), {}
+        for size in sorted(shares, reverse=True):
+            as_large[size.devices] = count = count + len(self._fill.whole[size])
+        return {size: (1 - share / most, as_large[size.devices]) for size, share in shares.items()}
+
+
+def _room(place: Place, supply: Supply, share: int) -> int:
+    """The free part of the device that a request gets: one with its lock, or else a clean one."""
+    room = DEVICE
+    for _, keys in cast("frozenset[tuple[str, KeyMap]]", supply.lock) or (("", ()),):
+        for name, (left, _) in place.keys[keys].items() if keys in place.keys else ():
+            if name in place.total and (total := place.total[name][0]):
+                room = min(room, DEVICE * left // total)
+    return room if room >= share else DEVICE
 
 
 def _stranded(free: float, fed: float) -> float:
