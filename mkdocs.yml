@@ -42,6 +42,7 @@ nav:
       - Where pods land: placement.md
       - Important pods get a device: preemption.md
       - Full devices: density.md
+      - A GPU trace: gpu-trace.md
       - How rollouts get devices: rollouts.md
       - My pod is pending: pending.md
       - Try manifests: files.md

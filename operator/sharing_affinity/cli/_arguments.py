@@ -129,7 +129,7 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
         "--clean-reserve",
         type=share,
         metavar="SHARE",
-        help="spread replicas by default only while this share of the matching devices stays clean, "
+        help="spread replicas by default only while this share of the usable devices stays clean, "
         "from 0 to 1 (default: 0.5)",
     )
     parser.add_argument(

@@ -66,7 +66,7 @@ class Options:
     packing: bool = True
     """Prefer nodes where the pod needs no new lock. Off: kube-scheduler's scores alone choose the node."""
     clean_reserve: float = 0.5
-    """The share of the matching devices that the default spreading of replicas has to leave clean."""
+    """The share of a pod's usable devices that the default spreading of replicas has to leave clean."""
     most_allocated: bool = False
     """Prefer nodes with little free CPU and memory, as kube-scheduler's strategy MostAllocated."""
     bind_wait: float = 10.0

@@ -41,6 +41,7 @@ from sharing_affinity.engine import (
 )
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.device_index import DeviceIndex, NotReady
+from sharing_affinity.engine.state.fill import Fill
 
 JSON = dict[str, Any]
 NODES = ("n0", "n1")
@@ -412,6 +413,20 @@ class ClusterLife(RuleBasedStateMachine):
             for name in ("verdicts", "affinity", "stock", "sets", "elsewhere"):
                 assert getattr(entry, name) == getattr(fresh._entries[key], name), name
             assert entry.where == fresh._entries[key].where
+
+    @invariant()
+    def the_fill_of_nodes_equals_a_recount(self) -> None:
+        if not hasattr(self, "engine"):
+            return
+        state = self.engine._state
+        fresh = Fill(state.nodes, state.pool_cache, state.ledger)
+        for name, node in state.nodes.items():
+            fresh.node_changed(name, None, node)
+            for pod in state.usage.load(name).pods.values():
+                fresh.pod_counted(pod, name, 1)
+        fresh.refresh()
+        state.fill.refresh()
+        assert vars(state.fill) == vars(fresh)
 
     # --- brute force ---
 

@@ -51,3 +51,28 @@ def test_wide_shows_why_a_node_won(cli, command, spec, why):
     file = cli.file(*w.objects.values())
     assert re.search(why, cli.run(*command, "-f", file, "-o", "wide")[1])
     assert " wins " not in cli.run(*command, "-f", file)[1]
+
+
+@pytest.mark.parametrize(
+    ("flags", "node", "shown"),
+    [
+        (
+            [],
+            "n000",
+            r"keeps n001 whole .*\n(.*\n)+stranded devices .*\n(.*\n)+waste \(LeastStranded\) +-?0\.",
+        ),
+        (["--scoring-strategy=LeastStranded"], "n000", r"whole node +0.000 +0\.[1-9]"),
+        (
+            ["--scoring-strategy=LeastAllocated"],
+            "n001",
+            r"leads n000 in NodeResourcesFit\n(.*\n)+new locks.*\n\n",
+        ),
+    ],
+)
+def test_the_strategy_chooses_between_a_node_in_use_and_a_whole_one(cli, flags, node, shown):
+    w = Zones(2)
+    w.land("old", subnet="B", **o.cpu("100m"))
+    w.land("large", subnet="B", **o.cpu("1"))
+    w.pod("web", **o.cpu("100m"))
+    assert nodes(cli, w, *flags) == [node]
+    assert re.search(shown, cli.run("simulate", "-f", cli.file(*w.objects.values()), "-o", "wide", *flags)[1])

@@ -1,13 +1,14 @@
 """The reserve of clean devices, which spreading and preferred keys must leave to other settings.
 
 Only devices that the pod could get count. The index has sums over all matching devices, so the others are
-subtracted: those on nodes that exclude the pod, and those that are tainted or too small.
+subtracted: those on nodes that exclude the pod or are too small, and devices that are tainted or too small.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Final
 
 from sharing_affinity.api import Node, Pod, RequestSpec
@@ -17,6 +18,7 @@ from sharing_affinity.engine.placement.node_order import allowed_nodes
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.node_index import NodeIndex, Place, has_room
 from sharing_affinity.nodes import static_reason
+from sharing_affinity.nodes.node_fit import NodeFit
 
 _FEW: Final = 100
 """If a pod names at most this many nodes, they are counted one by one."""
@@ -36,22 +38,38 @@ class _Exclusion:
         return None if static_reason(self.pod, node) is None else True
 
 
+@dataclass(frozen=True)
+class _Allocatable:
+    """Groups the nodes that have equal resources."""
+
+    def group_of(self, node: Node) -> frozenset[tuple[str, int]]:
+        return frozenset(node.allocatable.items())
+
+
 def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex, taken: int) -> bool:
     """Whether the reserve of a request's devices stays after ``taken`` more are locked."""
     only, _ = allowed_nodes(state, pod, ())
+    fit = NodeFit(pod, state.population, {})
     if only is not None and len(only) <= _FEW and not where.remote:
-        known = (name for name in only if name in state.nodes)
-        places = _places(where, (name for name in known if static_reason(pod, state.nodes[name]) is None))
-        usable = [_usable(place, spec) for _, place in places]
+        nodes = filter(None, map(state.nodes.get, only))
+        names = (node.name for node in nodes if not (static_reason(pod, node) or fit.shortage(node)))
+        usable = [_usable(place, spec) for _, place in _places(where, names)]
         devices, clean = sum(count for count, _ in usable), sum(count for _, count in usable)
     else:
-        devices, clean = _without_unusable(state, pod, spec, where)
+        devices, clean = _without_unusable(where, spec, _excluding(state, fit))
     return devices > 0 and (clean - taken) / devices >= state.options.clean_reserve
 
 
-def _without_unusable(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex) -> tuple[int, int]:
+def _excluding(state: ClusterState, fit: NodeFit) -> Iterator[str]:
+    """The nodes that a pod could not use even if they were empty."""
+    groups, pod = state.surroundings.census.groups, fit.pod
     rules = frozenset(pod.node_selector.items()), pod.node_affinity, pod.tolerations, pod.features
-    excluding = state.surroundings.census.groups.by(_Exclusion(*rules, pod)).get(True, ())
+    alike = groups.by(_Allocatable()).values()
+    small = [names for names in alike if fit.shortage(state.nodes[names[0]])]
+    return chain(groups.by(_Exclusion(*rules, pod)).get(True, ()), *small)
+
+
+def _without_unusable(where: NodeIndex, spec: RequestSpec, excluding: Iterable[str]) -> tuple[int, int]:
     barred = dict(_places(where, excluding))
     devices = sum(t.devices for t in where.tallies.values()) - sum([p.devices for p in barred.values()])
     clean = sum(t.clean for t in where.tallies.values()) - sum([p.clean_devices for p in barred.values()])
