@@ -86,9 +86,10 @@ def share(amounts: Amounts, device: Device) -> int:
     """The part of a device that these amounts take: the largest part of any capacity."""
     most = 0 if device.allow_multiple else DEVICE
     for name, capacity in device.capacity.items():
-        if name in amounts and capacity.value.nano:
-            most = max(most, DEVICE * amounts[name].nano // capacity.value.nano)
-    return min(most, DEVICE)
+        if name in amounts and (size := capacity.value.nano):
+            part = DEVICE * amounts[name].nano // size
+            most = part if part > most else most
+    return most if most < DEVICE else DEVICE
 
 
 def fits(amounts: Amounts, capacities: Mapping[str, Capacity], *used: Amounts) -> str:

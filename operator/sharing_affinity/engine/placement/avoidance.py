@@ -22,7 +22,7 @@ from sharing_affinity.engine.placement.node_lists import Narrowed
 from sharing_affinity.engine.placement.node_order import Choice, Supply
 from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.node_index import is_used_up
-from sharing_affinity.locks import DeviceId, LockState
+from sharing_affinity.locks import LockState
 
 _TRIES: Final = 3
 """The number of devices after which the setting is suspected, by rule 4."""
@@ -43,11 +43,8 @@ class Avoidance:
     def __init__(self, attempt: Attempt, first: Winner) -> None:
         self._state, self._before, self._first = attempt.state, attempt, first
         self._is_avoided = cache(partial(starts_no_pod, attempt.state, now=attempt.now))
-        self.attempt = attempt.again(self._is_closed)
-
-    def _is_closed(self, device: DeviceId) -> object:
-        closed = self._before.is_closed
-        return self._is_avoided(device) or (closed is not None and closed(device))
+        is_avoided, closed = self._is_avoided, attempt.is_closed
+        self.attempt = attempt.again(lambda one: is_avoided(one) or (closed is not None and closed(one)))
 
     def narrowed(self, choice: Choice) -> Choice:
         """Take the avoided devices out of the packed nodes, from which the sample draws first."""

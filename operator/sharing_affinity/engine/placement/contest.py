@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import compress
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Solution, preference
@@ -69,11 +70,11 @@ class Contest:
         self._batch, self._compared = 1, 0
         limit, used = attempt.state.options.spread_devices, len(scorer.replicas)
         # Waste draws even the first replica to a node in use, which may be the only one for a pending pod.
-        first = scorer.by_waste and scorer.spread and scorer.spreads_by_default
+        first = scorer.gauge and scorer.spread and scorer.spreads_by_default
         self._limited = bool(limit and (used or first) and attempt.state.options.packing)
         self._spreads = not self._limited or used < limit
         self._demand = Demand(attempt)
-        self._gauge = Gauge(attempt) if scorer.by_waste else None
+        self._gauge = scorer.gauge
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
 
@@ -102,6 +103,8 @@ class Contest:
 
     def _order(self, entries: Sequence[_Entry], table: Table) -> list[int]:
         """The indexes of the entries, the best first."""
+        if len(entries) == 1:
+            return [0]
         if self._gauge is not None:
             return self._by_waste(entries, table, self._gauge)
         totals = list(map(sum, zip(*table.values(), strict=True)))
@@ -116,30 +119,30 @@ class Contest:
         stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
         nothing, best = [0] * len(entries), max(stated)
         spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
+        equals: dict[tuple[bool, int, int, tuple[int, ...]], list[int]] = {}
+        for index, entry in enumerate(entries):
+            if stated[index] == best:  # others can win only after a failed search, which ranks all again
+                locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
+                # Beyond its limit, default spreading only chooses among the devices that are in use.
+                sharing = (1,) if entry.opens else (0, -spread[index], replicas)
+                standing = entry.needed, -spread[index] if self._spreads else 0, locks, sharing
+                equals.setdefault(standing, []).append(index)
 
-        def rank(index: int) -> tuple[object, ...]:
+        def waste_of(index: int) -> tuple[float, ...]:
             entry = entries[index]
-            if stated[index] < best:
-                return (-stated[index],)  # it can win only after a failed search, which ranks all again
-            name, locks = entry.node.meta.name, self._new_locks(entry)
             if entry.waste is None:
                 entry.waste = gauge.waste(entry.node, self._ways(entry))
-            # Beyond its limit, default spreading only chooses among the devices that are in use.
-            sharing = (1,) if entry.opens else (0, -spread[index], self._scorer.replicas.get(name, 0))
-            return (
-                -stated[index],
-                entry.needed,
-                -spread[index] if self._spreads else 0,
-                locks,
-                sharing,
-                name == self._last,
-                entry.waste.total,
-                -spread[index],
-                -storage[index],
-                entry.waste.free,
-            )
+            is_last = entry.node.meta.name == self._last
+            return is_last, entry.waste.total, -spread[index], -storage[index], entry.waste.free
 
-        return sorted(range(len(entries)), key=rank) if len(entries) > 1 else [0]
+        order: list[int] = []
+        fewest = inf
+        for (_, _, locks, _), indexes in sorted(equals.items()):
+            # Later nodes win only by fewer locks, or by preferred keys. The others need no estimate.
+            if len(indexes) > 1 and (locks < fewest or self._attempt.pod_claims.preferred):
+                indexes.sort(key=waste_of)
+            order, fewest = order + indexes, min(fewest, locks)
+        return order + [index for index, score in enumerate(stated) if score < best]
 
     def _ways(self, entry: _Entry) -> list[tuple[Alternative, Supply]]:
         """The alternative of each request that the index promises on a node."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from itertools import chain, filterfalse
+from dataclasses import dataclass, field
+from itertools import chain, compress, filterfalse, repeat
+from operator import ne
 from typing import Final
 
 from sharing_affinity.allocator.sieve import Sieve
@@ -22,6 +23,7 @@ class Fitting:
 
     nodes: NodeRooms
     wanted: Wanted
+    _many: bool = field(default=False, init=False, compare=False)
 
     def __iter__(self) -> Iterator[str]:
         few = self.few()
@@ -29,9 +31,11 @@ class Fitting:
 
     def few(self) -> list[str] | None:
         """The nodes that may have room, if they are a small part of a long list."""
-        found = self.nodes.tightest(self.wanted) if len(self.nodes) > _SHORT else None
-        is_small = found is not None and found[0] <= min(_FEW, len(self.nodes) // 2)
-        return sorted(set(found[1])) if found is not None and is_small else None
+        found = None if self._many or len(self.nodes) <= _SHORT else self.nodes.tightest(self.wanted)
+        if found is not None and found[0] <= min(_FEW, len(self.nodes) // 2):
+            return sorted(set(found[1]))
+        self._many = True
+        return None
 
     def from_position(self, start: int) -> Iterator[str]:
         """The nodes from a position of the whole list on, once round."""
@@ -76,7 +80,7 @@ class Tier:
                 if (
                     names.nodes.has_room(name, names.wanted)
                     if isinstance(names, Fitting)
-                    else has(names, name)
+                    else _has(names, name)
                 ):
                     return True
         return False
@@ -100,7 +104,7 @@ class Tier:
     ) -> Iterator[str]:
         """As `names`, for those nodes that a sorted list has too."""
         if len(self) <= min(_FEW, len(members)):
-            return (name for name in self.names(start, avoided) if has(members, name))
+            return (name for name in self.names(start, avoided) if _has(members, name))
         names = rotated(members, start)
         if len(self.lists) == 1 and isinstance(only := self.lists[0], Fitting):
             few = only.few()  # much faster than asking each for room
@@ -129,7 +133,13 @@ class Narrowed(Tier):
         return super().__contains__(name) and self._passes(name)
 
 
-def has(names: Sequence[str], name: str) -> bool:
+def listed(names: Sequence[str], members: Sequence[str]) -> Iterator[str]:
+    """Those names that a sorted list has too. Runs no Python code for each."""
+    starts, ends = (map(find, repeat(members), names) for find in (bisect_left, bisect_right))
+    return compress(names, map(ne, starts, ends))
+
+
+def _has(names: Sequence[str], name: str) -> bool:
     index = bisect_left(names, name)
     return index < len(names) and names[index] == name
 

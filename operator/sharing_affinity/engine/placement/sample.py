@@ -14,7 +14,6 @@ If no node of the sample has the devices, the other nodes follow in batches.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import partial
 from itertools import chain, filterfalse, groupby, islice
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -22,8 +21,8 @@ from zlib import crc32
 from sharing_affinity.api import Node
 from sharing_affinity.api.selectors import Term
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_lists import Tier, has, rotated
-from sharing_affinity.engine.placement.node_order import Choice, ordered, setbacks
+from sharing_affinity.engine.placement.node_lists import Tier, listed, rotated
+from sharing_affinity.engine.placement.node_order import Choice, Supply, ordered, setbacks
 from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.scores import Scorer
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
@@ -34,8 +33,8 @@ ALL_NODES: Final = 100
 """Up to this many nodes, all are scored."""
 _PLAIN: Final = 8
 """Nodes to take from a list if only free resources decide."""
-_TIGHT: Final = 4
-"""Nodes to take of those whose devices have the least room."""
+_IN_USE: Final = 64
+"""Maximum number of nodes in use to try."""
 _SOME: Final = 3
 """Nodes to take from each zone, and for each preference."""
 _AREAS: Final = 4
@@ -81,13 +80,7 @@ class Sample:
             allowed = state.nodes if choice.only is None else choice.only
             small = min(len(allowed), sum(map(len, choice.matching))) <= ALL_NODES
             if self._only_packing_counts():
-                packed, by_waste = choice.supplies[0][0].packed, self._scorer.by_waste
-                names = packed.kept(packed.tightest(self._start)) if by_waste else packed.names(self._start)
-                wanted = (_PLAIN if small else _TIGHT) if by_waste else ALL_NODES if small else _PLAIN
-                if state.surroundings.shunned:
-                    names = filterfalse(self._is_shunned, names)
-                while batch := self._take(names, wanted, len(state.nodes)):
-                    yield batch
+                yield from self._joining(choice.supplies[0][0], small)
             if not small:
                 yield self._draw()
         rest = (node for node, _ in ordered(state, self._pod, choice, now))
@@ -95,6 +88,19 @@ class Sample:
             names = (node.name for node in nodes)
             while batch := self._take(names, ALL_NODES, len(state.nodes)):
                 yield batch
+
+    def _joining(self, supply: Supply, small: bool) -> Iterator[list[Node]]:
+        """Yield the nodes with a compatible lock."""
+        packed, gauge, patience = supply.packed, self._scorer.gauge, len(self._state.nodes)
+        names = packed.names(self._start) if gauge is None else packed.kept(packed.tightest(self._start))
+        if self._state.surroundings.shunned:
+            names = filterfalse(self._is_shunned, names)
+        if gauge is not None and not small and (batch := self._take(names, 1, patience)):
+            # A pod that strands nothing on the fullest device needs no second choice.
+            modest = gauge.is_modest(batch[0], self._attempt.pod_claims.alternatives[0][0])
+            yield batch if modest else batch + self._take(names, _SOME)
+        while batch := self._take(names, ALL_NODES if small and gauge is None else _PLAIN, patience):
+            yield batch
 
     def _only_packing_counts(self) -> bool:
         """Whether a node with a compatible lock beats all others, unless it is tainted."""
@@ -143,28 +149,37 @@ class Sample:
         avoided += [counted.pods.by_node for _, counted in scorer.spread]
         areas = self._areas() if scorer.has_preferences or self._pod.spread else []
         found: list[Node] = []
+        joins = False
         for tier, way, supply in tiers:
             for names in liked:
                 found += self._take(filter(tier.__contains__, names), _SOME)
-            likely: Sequence[str] = ()
+            in_use: list[str] = []
             some: list[Node] = []
-            if scorer.by_waste:
-                is_open = tier is supply.open
-                likely = list(islice(self._in_use(way) if is_open else tier.tightest(self._start), ALL_NODES))
-                wanted = _SOME if areas else _PLAIN if is_open else _TIGHT
-                some = self._take(tier.kept(likely, avoided[:1]), wanted)
-                found += some + (self._whole(tier, way, avoided[:1]) if is_open else [])
+            if scorer.gauge is not None and tier is supply.open:
+                in_use = self._in_use(way)
+                if not (areas and joins):  # otherwise a clean device wins only by its area
+                    some = self._take(tier.kept(in_use, avoided[:1]), _PLAIN)
+                    found += self._whole(tier, way, avoided[:1])
+            elif scorer.gauge is not None:
+                some = self._take(tier.kept(tier.tightest(self._start), avoided[:1]), _SOME)
+                joins = bool(some) and len(self._choice.supplies) == 1
+            found += some
             if areas:
-                found += self._from_areas(tier, areas, avoided, likely)
+                # With a gauge, the sample has the likely winners already.
+                each = _SOME if scorer.gauge is None else 1 if joins and in_use else 2
+                found += self._from_areas(tier, areas, avoided, in_use, each)
             elif len(some) < 2:
                 wanted = max(_SOME, _PLAIN // len(tiers))
                 calm = self._take(tier.names(self._start, avoided), wanted)
                 found += calm or self._take(tier.names(self._start), wanted)
         return found
 
-    def _in_use(self, way: Alternative) -> Iterator[str]:
-        fill = self._state.fill
-        return chain(*(fill.some_in_use(driver, way.spec.count, self._start) for driver in _drivers(way)))
+    def _in_use(self, way: Alternative) -> list[str]:
+        fill, found = self._state.fill, []
+        fill.refresh()
+        for driver in _drivers(way):
+            found += fill.some_in_use(driver, way.spec.count, self._start, _IN_USE)
+        return found
 
     def _whole(self, tier: Tier, way: Alternative, avoided: Sequence[Collection[str]]) -> list[Node]:
         """A whole node of each of the sizes that are used least."""
@@ -201,7 +216,8 @@ class Sample:
         tier: Tier,
         areas: Sequence[tuple[Area, Sequence[str]]],
         avoided: Sequence[Collection[str]],
-        likely: Sequence[str],
+        in_use: Sequence[str],
+        each: int,
     ) -> list[Node]:
         found: list[Node] = []
         zones: list[str | None] = []
@@ -209,8 +225,9 @@ class Sample:
             zone = dict(area.domains).get(ZONE)
             if len(zones) >= _AREAS and (zone in zones or len(found) >= ALL_NODES):
                 continue
-            nodes = self._take(tier.kept(filter(partial(has, members), likely), avoided), _SOME - 1)
-            nodes += self._take(tier.among(members, self._start, avoided), _SOME - len(nodes))
+            nodes = self._take(tier.kept(listed(in_use, members), avoided), 1) if in_use else []
+            if len(nodes) < each:
+                nodes += self._take(tier.among(members, self._start, avoided), each - len(nodes))
             nodes = nodes or self._take(tier.among(members, self._start), _SOME)
             if nodes:
                 found += nodes

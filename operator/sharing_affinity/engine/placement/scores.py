@@ -33,7 +33,8 @@ class Scorer:
         """By node, the number of pods from which default spreading keeps this one away."""
         self.attractions = [found for found in self._find_attractions() if found.domains]
         self.has_preferences = bool(self.spread or self.attractions or self._pod.preferences.nodes)
-        self.by_waste = waste.counts(attempt)
+        self.gauge = waste.Gauge(attempt) if waste.counts(attempt) else None
+        """Replaces the scores for CPU and memory."""
 
     def table(self, nodes: Sequence[Node], choices: Sequence[Sequence[int]]) -> Table:
         """Score nodes. ``choices`` has, for each node, the alternatives of firstAvailable that it gives."""
@@ -50,7 +51,7 @@ class Scorer:
             found["InterPodAffinity"] = scores.inter_pod_affinity(self.attractions, nodes)
         if any(choices):
             found["DynamicResources"] = scores.dynamic_resources(choices)
-        if not self.by_waste:
+        if self.gauge is None:
             found |= self._resources(nodes)
         if volumes is not None:
             found["VolumeBinding"] = [volumes.score(node) for node in nodes]

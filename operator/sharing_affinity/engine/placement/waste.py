@@ -30,6 +30,7 @@ from sharing_affinity.engine.types import Waste
 
 _Need = tuple[str, float | None, int]
 """A resource, the mean amount for one device if pods have shown it, and the request of the pod."""
+_RESOURCES: Final = ("cpu", "memory")
 _VARIANCE: Final = 0.16
 """Pods differ, so a node that has just enough for average pods may still strand devices. This is the
 variance for each free device."""
@@ -55,13 +56,13 @@ class Gauge:
     def __init__(self, attempt: Attempt) -> None:
         self._state, self._requests = attempt.state, attempt.pod.requests
         self._fill = attempt.state.fill
-        self._fill.refresh()
         self._shares: dict[tuple[int, int], int] = {}
         self._needs: dict[tuple[str, int], list[_Need]] = {}
 
     def waste(self, node: Node, ways: Sequence[tuple[Alternative, Supply]]) -> Waste:
         """``ways`` has the alternative that each request gets on the node."""
         name = node.meta.name
+        self._fill.refresh()
         if (fill := self._fill.of.get(name)) is None:
             return Waste()
         amounts: dict[str, int] = {}
@@ -83,6 +84,14 @@ class Gauge:
                 free += devices.free - amount
         whole = self._whole(fill.size, free / DEVICE) if fill.whole else 0
         return Waste(stranded, rest / DEVICE, whole, free / DEVICE)
+
+    def is_modest(self, node: Node, way: Alternative) -> bool:
+        """Whether the pod takes no larger part of a node's CPU and memory than of its matching devices."""
+        if not (stocks := way.matches[0].where.stocks.get(node.meta.name)):
+            return False
+        share, devices = self._share(way, stocks[0]), DEVICE * len(stocks[0].matching) * len(stocks)
+        asked, sizes = self._requests, node.allocatable
+        return all(asked.get(name, 0) * devices <= sizes.get(name, 0) * share for name in _RESOURCES)
 
     def _share(self, way: Alternative, stock: Stock) -> int:
         """The part that a request takes of a pool's first matching device."""
@@ -120,7 +129,7 @@ class Gauge:
     def _needs_of(self, driver: str, amount: int) -> list[_Need]:
         sums, found = self._fill.sums, []
         used = sums.get((driver, "used"), 0) + amount
-        for resource in ("cpu", "memory"):
+        for resource in _RESOURCES:
             asked = self._requests.get(resource, 0)
             total = sums.get((driver, resource), 0) + (asked if amount else 0)
             if total or not used:

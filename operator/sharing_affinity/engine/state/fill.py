@@ -7,7 +7,7 @@ when a decision next asks. All sums are integers, so they do not depend on the o
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from math import gcd, log2
 from typing import Final, NamedTuple
 
@@ -94,20 +94,22 @@ class Fill:
     def refresh(self) -> None:
         while self._changed:
             name = self._changed.pop()
-            self._count(name, self.of.pop(name, None), -1)
-            if (fill := self._measure(self._nodes[name])) is not None:
-                self.of[name] = fill
-                self._count(name, fill, 1)
+            before, after = self.of.pop(name, None), self._measure(self._nodes[name])
+            if after is not None:
+                self.of[name] = after
+            if before != after:
+                self._count(name, before, -1)
+                self._count(name, after, 1)
 
-    def some_in_use(self, driver: str, clean: int, start: int) -> Iterator[str]:
-        """The nodes in use with so many clean devices. The first few lie evenly between full and empty."""
+    def some_in_use(self, driver: str, clean: int, start: int, most: int) -> list[str]:
+        """Nodes in use with so many clean devices. The first few lie evenly between full and empty."""
         nodes = self.in_use.get(driver, [])
         first = bisect_left(nodes, (clean, ""))
         count = len(nodes) - first
         step = round(0.618 * count) or 1  # the golden ratio leaves the most even gaps
         while gcd(step, count) > 1:
             step += 1
-        return (nodes[first + (start + step * turn) % count][1] for turn in range(count))
+        return [nodes[first + (start + step * turn) % count][1] for turn in range(min(count, most))]
 
     def whole_shares(self) -> dict[Size, float]:
         """For each size that has a whole node, the share of its nodes that are whole."""
@@ -138,18 +140,19 @@ class Fill:
             for entry in pool.devices:
                 device = entry.device
                 occupancy = occupancy_of((driver, pool.name, device.name))
-                number += 1
-                clean += not occupancy.holds
-                holds += occupancy.holds
-                if device.capacity or not device.allow_multiple:  # others serve any number of pods
-                    limited += DEVICE
-                    if occupancy.holds:
-                        used += DEVICE if occupancy.dedicated else share(occupancy.consumed, device)
+                size = DEVICE if device.capacity or not device.allow_multiple else 0  # 0: it is never full
+                number, limited = number + 1, limited + size
+                if occupancy.holds:
+                    holds += occupancy.holds
+                    used += size if occupancy.dedicated else share(occupancy.consumed, device)
+                else:
+                    clean += 1
         if not alone:
             held = {(hold.namespace, hold.claim) for hold in holds}
             pods = [pod for pod in pods if held & {(pod.meta.namespace, c.claim) for c in pod.claims}]
-        requests = [pod.requests for pod in pods]
-        cpu, memory = (sum([some[name] for some in requests if name in some]) for name in ("cpu", "memory"))
+        cpu = memory = 0
+        for pod in pods:
+            cpu, memory = cpu + pod.requests.get("cpu", 0), memory + pod.requests.get("memory", 0)
         return Devices(driver, number, clean, limited - used, used, cpu, memory)
 
     def _count(self, name: str, fill: NodeFill | None, step: int) -> None:
