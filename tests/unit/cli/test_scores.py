@@ -61,7 +61,7 @@ def test_wide_shows_why_a_node_won(cli, command, spec, why):
             "n000",
             r"keeps n001 whole .*\n(.*\n)+stranded devices .*\n(.*\n)+waste \(LeastStranded\) +-?0\.",
         ),
-        (["--scoring-strategy=LeastStranded"], "n000", r"whole node +0.000 +0\.[1-9]"),
+        (["--scoring-strategy=LeastStranded"], "n000", r"whole node +0.000 +1\."),
         (
             ["--scoring-strategy=LeastAllocated"],
             "n001",

@@ -13,6 +13,7 @@ _WASTE: Final = (
     ("rest of the device", "rest"),
     ("whole node", "whole"),
     ("waste (LeastStranded)", "total"),
+    ("free devices after", "free"),
 )
 
 

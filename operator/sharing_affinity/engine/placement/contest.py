@@ -20,7 +20,7 @@ from sharing_affinity.engine.placement.demand import Demand
 from sharing_affinity.engine.placement.node_order import Supply
 from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.scores import Scorer, Table
-from sharing_affinity.engine.placement.waste import Gauge
+from sharing_affinity.engine.placement.waste import Gauge, is_unlimited
 from sharing_affinity.engine.types import NodeScore, PodKey, Waste
 from sharing_affinity.nodes import static_reason
 
@@ -119,12 +119,13 @@ class Contest:
         stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
         nothing, best = [0] * len(entries), max(stated)
         spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
+        saves_nothing = all(is_unlimited(*way) for way in self._first_ways)
         equals: dict[tuple[bool, int, int, tuple[int, ...]], list[int]] = {}
         for index, entry in enumerate(entries):
             if stated[index] == best:  # others can win only after a failed search, which ranks all again
                 locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
                 # Beyond its limit, default spreading only chooses among the devices that are in use.
-                sharing = (1,) if entry.opens else (0, -spread[index], replicas)
+                sharing = (1,) if entry.opens or saves_nothing else (0, -spread[index], replicas)
                 standing = entry.needed, -spread[index] if self._spreads else 0, locks, sharing
                 equals.setdefault(standing, []).append(index)
 

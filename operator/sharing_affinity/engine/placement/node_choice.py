@@ -126,10 +126,10 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
     return Ranking(why, (own, *others))
 
 
-def _standing(score: NodeScore) -> tuple[int, int, float, str]:
+def _standing(score: NodeScore) -> tuple[int, int, float, float, str]:
     if score.waste is None:
-        return -score.total, 0, 0, score.node
-    return -score.total, score.new_locks, score.waste.total, score.node
+        return -score.total, 0, 0, 0, score.node
+    return -score.total, score.new_locks, score.waste.total, score.waste.free, score.node
 
 
 def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping[str, int]) -> str:
@@ -146,15 +146,19 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping
     if options.packing and own.new_locks < rival.new_locks:
         return f"packing: it needs fewer new locks than {rival.node}"
     if own.waste is not None and rival.waste is not None:
-        if own.waste.total > rival.waste.total:
-            return "it is the best of the sampled nodes"
-        if own.waste.total < rival.waste.total:
+        mine, theirs = (own.waste.total, own.waste.free), (rival.waste.total, rival.waste.free)
+        if mine < theirs:
             return f"packing: {_less_waste(own.waste, rival.waste).format(rival.node)}"
+        if mine > theirs:
+            return "it is the best of the sampled nodes"
     return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"
 
 
 def _less_waste(own: Waste, rival: Waste) -> str:
+    if own.total == rival.total:
+        return "it has fewer free devices than {}"
     leads = {
+        "it wastes slightly less than {}": 0.01,
         "it strands fewer devices for lack of CPU or memory than {}": rival.stranded - own.stranded,
         "the pod fills a device better than on {}": rival.rest - own.rest,
         "it keeps {} whole for a larger pod": rival.whole - own.whole,

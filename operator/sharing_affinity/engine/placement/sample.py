@@ -6,7 +6,7 @@ without a compatible lock, and with its preferred keys. The name of the pod says
 decision repeats.
 
 Where :mod:`waste` counts, the sample starts with the nodes that are likely to waste little: the fullest
-devices with the lock, nodes in use, and one whole node of each size.
+devices with the lock, nodes in use, and whole nodes of several types.
 
 If no node of the sample has the devices, the other nodes follow in batches.
 """
@@ -39,10 +39,8 @@ _SOME: Final = 3
 """Nodes to take from each zone, and for each preference."""
 _AREAS: Final = 4
 """After this many areas, only those of another zone are sampled."""
-_WHOLE: Final = 5
-"""Whole nodes to take."""
-_SIZES: Final = 16
-"""Maximum number of node sizes to try."""
+_TYPES: Final = 16
+"""Maximum number of node types to try."""
 _LISTS: Final = 8
 """Maximum number of alternatives, and of affinity terms, to take nodes for."""
 
@@ -182,15 +180,14 @@ class Sample:
         return found
 
     def _whole(self, tier: Tier, way: Alternative, avoided: Sequence[Collection[str]]) -> list[Node]:
-        """A whole node of each of the sizes that are used least."""
-        fill, drivers, count = self._state.fill, _drivers(way), way.spec.count
-        shares = fill.whole_shares()
-        sizes = sorted([size for size in shares for d, n in size.drivers if d in drivers and n >= count])
-        found: list[Node] = []
-        for size in sorted(sizes, key=shares.__getitem__, reverse=True)[:_SIZES]:
-            names = islice(rotated(fill.whole[size], self._start), _PLAIN)
+        """A whole node of each of the types that are used least."""
+        fill, found = self._state.fill, list[Node]()
+        shares = {one: share for driver in _drivers(way) for one, share in fill.whole_shares(driver).items()}
+        types = sorted([one for one in shares if one.devices >= way.spec.count])
+        for one in sorted(types, key=shares.__getitem__, reverse=True)[:_TYPES]:
+            names = islice(rotated(fill.whole[one], self._start), _PLAIN)
             found += self._take(tier.kept(names, avoided), 1, _SOME)
-            if len(found) == _WHOLE:
+            if len(found) == _PLAIN:
                 break
         return found
 

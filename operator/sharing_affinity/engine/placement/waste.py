@@ -4,7 +4,7 @@
    pods request for one, on average. The pod is charged the growth, which is negative if it needs little.
 2. The *rest* is what stays free on the devices that the pod shares. So small pods fill small gaps.
 3. A *whole node* is the only place for a pod that needs all its devices. Using one costs more if few are
-   left, and if nodes of its size are used up faster than others.
+   left, and if nodes of its type are used up faster than others.
 
 The constants come from `bench trace`, with seeds 1 to 5.
 """
@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cached_property
 from math import inf, sqrt
 from typing import Final, cast
 
@@ -24,7 +23,7 @@ from sharing_affinity.api import KeyMap, Node
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Supply, is_local
 from sharing_affinity.engine.placement.pod_claims import Alternative
-from sharing_affinity.engine.state.fill import Devices, Size
+from sharing_affinity.engine.state.fill import Devices, NodeType
 from sharing_affinity.engine.state.node_index import Place
 from sharing_affinity.engine.types import Waste
 
@@ -35,9 +34,9 @@ _VARIANCE: Final = 0.16
 """Pods differ, so a node that has just enough for average pods may still strand devices. This is the
 variance for each free device."""
 _WHOLE: Final = 0.02
-"""The cost of any whole node."""
+"""The cost of any whole node. It doubles for the last of its type."""
 _SCARCE: Final = 0.3
-"""The further cost if no other node of its size were whole."""
+"""The further cost if no other node of its type were whole."""
 _LAST: Final = 1.0
 """The further cost of the last whole node that is as large. With several, each costs its part."""
 
@@ -45,9 +44,14 @@ _LAST: Final = 1.0
 def counts(attempt: Attempt) -> bool:
     """Whether waste replaces the scores for CPU and memory. Devices of several nodes do not fill a node."""
     options = attempt.state.options
-    if not (options.packing and options.least_stranded) or options.most_allocated:
+    if not (options.scoring and options.packing and options.least_stranded) or options.most_allocated:
         return False
     return any(map(is_local, attempt.pod_claims.alternatives))
+
+
+def is_unlimited(way: Alternative, supply: Supply) -> bool:
+    """Whether a request's devices have neither locks nor capacities, so that sharing one saves nothing."""
+    return not supply.lock and not any(total for matches in way.matches for total, _ in matches.where.alike)
 
 
 class Gauge:
@@ -58,12 +62,13 @@ class Gauge:
         self._fill = attempt.state.fill
         self._shares: dict[tuple[int, int], int] = {}
         self._needs: dict[tuple[str, int], list[_Need]] = {}
+        self._costs: dict[NodeType, tuple[float, int]] = {}
 
     def waste(self, node: Node, ways: Sequence[tuple[Alternative, Supply]]) -> Waste:
         """``ways`` has the alternative that each request gets on the node."""
         name = node.meta.name
         self._fill.refresh()
-        if (fill := self._fill.of.get(name)) is None:
+        if name not in self._fill.of:
             return Waste()
         amounts: dict[str, int] = {}
         rest = 0
@@ -76,13 +81,14 @@ class Gauge:
             amounts[driver] = amounts.get(driver, 0) + count * share
             if 0 < share < DEVICE:
                 rest += count * (_room(where.places[driver, stock.pool.name], supply, share) - share)
-        stranded, free = 0.0, 0
-        for devices in fill.devices:
+        stranded, whole, free, takes_none = 0.0, 0.0, 0, not any(amounts.values())
+        for devices in self._fill.of[name]:
+            amount = min(amounts.get(devices.type.driver, 0), devices.free)
             if devices.free:
-                amount = min(amounts.get(devices.driver, 0), devices.free)
                 stranded += self._growth(node, devices, amount)
                 free += devices.free - amount
-        whole = self._whole(fill.size, free / DEVICE) if fill.whole else 0
+            if devices.clean == devices.type.devices and devices.free and (amount or takes_none):
+                whole += self._whole(devices.type, (devices.free - amount) / DEVICE)
         return Waste(stranded, rest / DEVICE, whole, free / DEVICE)
 
     def is_modest(self, node: Node, way: Alternative) -> bool:
@@ -112,7 +118,7 @@ class Gauge:
 
     def _growth(self, node: Node, devices: Devices, amount: int) -> float:
         """How many more of a driver's devices are stranded once the pod takes ``amount`` of them."""
-        key, sizes = (devices.driver, amount), node.allocatable
+        key, sizes = (devices.type.driver, amount), node.allocatable
         if key not in self._needs:
             self._needs[key] = self._needs_of(*key)
         load, free = self._state.usage.load(node.meta.name).amounts, devices.free / DEVICE
@@ -136,18 +142,22 @@ class Gauge:
                 found.append((resource, total * DEVICE / used if used else None, asked))
         return found
 
-    def _whole(self, size: Size, left: float) -> float:
-        scarcity, as_large = self._whole_sizes[size]
-        return _WHOLE + _SCARCE * scarcity + _LAST * left / size.devices / as_large
+    def _whole(self, node_type: NodeType, left: float) -> float:
+        if node_type not in self._costs:
+            self._costs |= self._costs_of(node_type.driver)
+        cost, as_large = self._costs[node_type]
+        return cost + _LAST * left / node_type.devices / as_large
 
-    @cached_property
-    def _whole_sizes(self) -> dict[Size, tuple[float, int]]:
-        """For each size, how far it lags behind the least used one, and the whole nodes that are as large."""
-        shares, count = self._fill.whole_shares(), 0
+    def _costs_of(self, driver: str) -> dict[NodeType, tuple[float, int]]:
+        """For each type, the cost of a whole node, and the number of whole nodes that are as large."""
+        shares, whole, count = self._fill.whole_shares(driver), self._fill.whole, 0
         most, as_large = max(shares.values()), {}
-        for size in sorted(shares, reverse=True):
-            as_large[size.devices] = count = count + len(self._fill.whole[size])
-        return {size: (1 - share / most, as_large[size.devices]) for size, share in shares.items()}
+        for one in sorted(shares, reverse=True):
+            as_large[one.devices] = count = count + len(whole[one])
+        return {
+            one: (_WHOLE * (1 + 1 / len(whole[one])) + _SCARCE * (1 - share / most), as_large[one.devices])
+            for one, share in shares.items()
+        }
 
 
 def _room(place: Place, supply: Supply, share: int) -> int:

@@ -1,7 +1,8 @@
-"""How full each node's own devices are, whatever request they match.
+"""How full each node's own devices are, by driver, whatever request they match.
 
-A node is *whole* while none of its devices has a holder. Owners report changes, and a node is counted again
-when a decision next asks. All sums are integers, so they do not depend on the order of events.
+A node is *whole* for a driver while none of these devices has a holder. So an agent with a NIC on every node
+does not hide which GPU nodes are free. Owners report changes, and a node is counted again when a decision
+next asks. All sums are integers, so they do not depend on the order of events.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from math import gcd, log2
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator.capacity import DEVICE, share
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import Device, Node, Pod
 from sharing_affinity.engine.state.node_index import keep_sorted
 from sharing_affinity.engine.state.pool_cache import PoolCache
 from sharing_affinity.locks import Hold, Ledger
@@ -20,14 +21,17 @@ from sharing_affinity.nodes.usage import PodKey, add
 from sharing_affinity.pools import Pool
 
 _STEPS: Final = 4
-"""Sizes of CPU and memory for each doubling. Nodes of one model differ a little in their allocatable."""
+"""Steps of an amount for each doubling. Nodes and devices of one model differ a little in their amounts."""
+_MODEL: Final = ("model", "productName")
+"""The attributes in which drivers name a model. Most others differ between nodes that are alike."""
 
 
-class Size(NamedTuple):
-    """Nodes that are alike: their devices in all and by driver, and their rounded CPU and memory."""
+class NodeType(NamedTuple):
+    """Nodes that are alike for a driver: in the number and model of its devices, and in CPU and memory."""
 
     devices: int
-    drivers: tuple[tuple[str, int], ...]
+    driver: str
+    model: str
     cpu: int
     memory: int
 
@@ -37,19 +41,12 @@ class Devices(NamedTuple):
 
     ``cpu`` and ``memory`` are the requests of their holders."""
 
-    driver: str
-    number: int
+    type: NodeType
     clean: int
     free: int
     used: int
     cpu: int
     memory: int
-
-
-class NodeFill(NamedTuple):
-    size: Size
-    whole: bool
-    devices: Sequence[Devices]
 
 
 class Fill:
@@ -60,11 +57,10 @@ class Fill:
         self._changed: set[str] = set()
         self._pods: dict[str, dict[PodKey, Pod]] = {}
         """By node, the pods that have claims."""
-        self.of: dict[str, NodeFill] = {}
-        self.sizes: dict[Size, int] = {}
-        """The number of nodes of each size."""
-        self.whole: dict[Size, list[str]] = {}
-        self.in_use: dict[str, list[tuple[int, str]]] = {}
+        self._types: dict[NodeType, int] = {}
+        self.of: dict[str, Sequence[Devices]] = {}
+        self.whole: dict[NodeType, list[str]] = {}
+        self._in_use: dict[str, list[tuple[int, str]]] = {}
         """By driver, the other nodes that have a clean device, sorted by the number of these."""
         self.sums: dict[tuple[str, str], int] = {}
         """By driver, the sums of ``used``, ``cpu`` and ``memory``."""
@@ -78,7 +74,7 @@ class Fill:
             self._changed.add(name)
         else:
             self._changed.discard(name)
-            self._count(name, self.of.pop(name, None), -1)
+            self._count(name, self.of.pop(name, ()), -1)
 
     def pod_counted(self, pod: Pod, node: str, step: int) -> None:
         if not pod.claims:
@@ -94,8 +90,8 @@ class Fill:
     def refresh(self) -> None:
         while self._changed:
             name = self._changed.pop()
-            before, after = self.of.pop(name, None), self._measure(self._nodes[name])
-            if after is not None:
+            before, after = self.of.pop(name, ()), self._measure(self._nodes[name])
+            if after:
                 self.of[name] = after
             if before != after:
                 self._count(name, before, -1)
@@ -103,7 +99,7 @@ class Fill:
 
     def some_in_use(self, driver: str, clean: int, start: int, most: int) -> list[str]:
         """Nodes in use with so many clean devices. The first few lie evenly between full and empty."""
-        nodes = self.in_use.get(driver, [])
+        nodes = self._in_use.get(driver, [])
         first = bisect_left(nodes, (clean, ""))
         count = len(nodes) - first
         step = round(0.618 * count) or 1  # the golden ratio leaves the most even gaps
@@ -111,31 +107,24 @@ class Fill:
             step += 1
         return [nodes[first + (start + step * turn) % count][1] for turn in range(min(count, most))]
 
-    def whole_shares(self) -> dict[Size, float]:
-        """For each size that has a whole node, the share of its nodes that are whole."""
-        return {size: len(names) / self.sizes[size] for size, names in self.whole.items()}
+    def whole_shares(self, driver: str) -> dict[NodeType, float]:
+        """For each type that has a whole node, the share of its nodes that are whole."""
+        return {
+            one: len(names) / self._types[one] for one, names in self.whole.items() if one.driver == driver
+        }
 
-    def _measure(self, node: Node) -> NodeFill | None:
+    def _measure(self, node: Node) -> list[Devices]:
         by_driver: dict[str, list[Pool]] = {}
         for node_pool in self._pool_cache.node_pools(node):
             if (pool := node_pool.pool).affinity and pool.node_name and pool.devices:
                 by_driver.setdefault(pool.driver, []).append(pool)
-        if not by_driver:
-            return None
-        pods = self._pods.get(node.meta.name, {}).values()
-        devices = [
-            self._devices(by_driver[driver], pods, len(by_driver) == 1) for driver in sorted(by_driver)
-        ]
-        drivers = tuple([(some.driver, some.number) for some in devices])
-        count = sum([some.number for some in devices])
-        size = Size(count, drivers, _rounded(node, "cpu"), _rounded(node, "memory"))
-        return NodeFill(size, count == sum([some.clean for some in devices]), devices)
+        return [self._devices(node, by_driver[driver], len(by_driver) == 1) for driver in sorted(by_driver)]
 
-    def _devices(self, pools: Sequence[Pool], pods: Collection[Pod], alone: bool) -> Devices:
-        """Measure the pools of one driver. ``alone``: all ``pods`` are taken to be its holders."""
+    def _devices(self, node: Node, pools: Sequence[Pool], alone: bool) -> Devices:
+        """Measure the pools of one driver. ``alone``: all pods with claims are taken to be its holders."""
         driver, occupancy_of = pools[0].driver, self._ledger.occupancy
         holds: list[Hold] = []
-        number = clean = limited = used = 0
+        number = clean = limited = used = cpu = memory = 0
         for pool in pools:
             for entry in pool.devices:
                 device = entry.device
@@ -147,29 +136,34 @@ class Fill:
                     used += size if occupancy.dedicated else share(occupancy.consumed, device)
                 else:
                     clean += 1
+        pods: Collection[Pod] = self._pods.get(node.meta.name, {}).values()
         if not alone:
             held = {(hold.namespace, hold.claim) for hold in holds}
             pods = [pod for pod in pods if held & {(pod.meta.namespace, c.claim) for c in pod.claims}]
-        cpu = memory = 0
         for pod in pods:
             cpu, memory = cpu + pod.requests.get("cpu", 0), memory + pod.requests.get("memory", 0)
-        return Devices(driver, number, clean, limited - used, used, cpu, memory)
+        sizes = _rounded(node.allocatable.get("cpu", 0)), _rounded(node.allocatable.get("memory", 0))
+        node_type = NodeType(number, driver, _model(pools[0].devices[0].device), *sizes)
+        return Devices(node_type, clean, limited - used, used, cpu, memory)
 
-    def _count(self, name: str, fill: NodeFill | None, step: int) -> None:
-        if fill is None:
-            return
-        add(self.sizes, fill.size, step)
-        if fill.whole:
-            keep_sorted(self.whole, fill.size, name, step)
-            return
-        for driver, _, clean, _, used, cpu, memory in fill.devices:
-            if clean:
-                keep_sorted(self.in_use, driver, (clean, name), step)
+    def _count(self, name: str, devices: Sequence[Devices], step: int) -> None:
+        for node_type, clean, _, used, cpu, memory in devices:
+            driver = node_type.driver
+            add(self._types, node_type, step)
+            if clean == node_type.devices:
+                keep_sorted(self.whole, node_type, name, step)
+            elif clean:
+                keep_sorted(self._in_use, driver, (clean, name), step)
             if used:
                 add(self.sums, (driver, "used"), step * used)
                 add(self.sums, (driver, "cpu"), step * cpu)
                 add(self.sums, (driver, "memory"), step * memory)
 
 
-def _rounded(node: Node, resource: str) -> int:
-    return round(_STEPS * log2(max(node.allocatable.get(resource, 0), 1)))
+def _model(device: Device) -> str:
+    named = [device.attributes[name] for name in _MODEL if name in device.attributes]
+    return f"{named} {[_rounded(capacity.value.nano) for capacity in device.capacity.values()]}"
+
+
+def _rounded(amount: int) -> int:
+    return round(_STEPS * log2(amount)) if amount > 0 else 0

@@ -180,3 +180,23 @@ def test_small_rests_are_not_looked_at(monkeypatch, spec, least_stranded):
         return len(asked)
 
     assert looks(220) <= looks(110) < 20
+
+
+@pytest.mark.parametrize("size", [3, 120])
+def test_an_agent_with_another_device_on_every_node_leaves_them_whole(size):
+    w = Gpus(equal(size, 4, 48))
+    w.show(o.affinity_driver(driver=OTHER), o.fence_rule(OTHER))
+    for name in w.zones:
+        w.show(o.device_slice([o.device("port", fence=False)], f"{name}-other", name, driver=OTHER))
+        w.show(o.allocated(o.claim(f"agent-{name}", "A"), "port", pool=name, driver=OTHER))
+    assert list(Counter(w.run(7)).values()) == [4, 3]
+
+
+@pytest.mark.parametrize("rare", ["a", "z"])
+def test_a_node_of_each_model_stays_whole_whatever_the_names(rare):
+    models = {f"{rare}1": "A100", f"{rare}2": "A100", "m1": "T4", "m2": "T4", "m3": "T4"}
+    w = Gpus(dict.fromkeys(models, (4, 48)))
+    for name, model in models.items():
+        devices = [o.device(f"gpu{n}", attributes={"model": {"string": model}}) for n in range(4)]
+        w.show(o.device_slice(devices, pool=name))
+    assert [models[name] for name in dict.fromkeys(w.run(12))] == ["T4", "A100", "T4"]
