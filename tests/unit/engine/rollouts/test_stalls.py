@@ -196,3 +196,13 @@ def test_a_rehearsal_leaves_no_failure_of_an_extractor_behind():
     assert world.engine.slice_status("n0-meta").failures
     world.end("odd")
     assert not world.engine.slice_status("n0-meta").failures
+
+
+def test_rehearsed_pods_spread_although_the_cluster_does_not_know_them():
+    """Each old pod has a device of its own, so most devices are clean once the old pods have left."""
+    names = [f"n{number}" for number in range(8)]
+    world = Rolling(*nodes(*names))
+    world.declare("Deployment", replicas=8, strategy=rolling(1, 0))
+    world.fill("a", **dict.fromkeys(names, 1))
+    assert not world.replica("web-new", "b")
+    assert RECREATE in remedies(world)
