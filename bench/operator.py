@@ -179,7 +179,8 @@ def running(
     flags = ["--log-level", "info", "--fence-settle", "0", *more]
     if args.raised_limits:
         flags += ["--kube-api-qps", "2000", "--kube-api-burst", "2000", "--concurrency", "32"]
-    operator = Process(cluster.service_account_kubeconfig(SYSTEM, ACCOUNT), *flags, wrapper=code_of(other))
+    kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT, seconds=30 * 86400)  # for `endurance`
+    operator = Process(kubeconfig, *flags, wrapper=code_of(other))
     try:
         yield operator
     finally:
