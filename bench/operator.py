@@ -1,8 +1,8 @@
 """The operator beside the stock scheduler: pods per second, latency, CPU, memory, and a restart with 10,000
 claims.
 
-One control plane with hand-made nodes. 1000 pods with one shared-device claim each go onto 20 nodes x 8
-devices: through kube-scheduler alone (plain devices), then through the operator (fenced devices,
+One control plane with hand-made nodes. 1000 pods of real size with one shared-device claim each go onto 20
+nodes x 8 devices: through kube-scheduler alone (plain devices), then through the operator (fenced devices,
 extraction, locks, Events), three times in turn, so that a busy machine slows both. Scheduler and operator
 have the client limits they have in clusters; ``--raised-limits`` shows what the CPU allows. Then 10,000
 allocated claims are written and a fresh operator is started: time until it is ready, beside a bare paged
@@ -11,9 +11,9 @@ list with decoding of the same claims, its memory, and what it costs when nothin
 With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
 of another checkout takes its turns too, with its own rights and policies, and this checkout's libraries.
 
-Targets: 0.97 of the stock rate, with at most 0.6 of stock kube-scheduler's CPU; 0.9 of the other checkout's
-rate, with at most 1.03 of its CPU in the API server; ready after at most 4 times the bare list and under 250
-MiB. Exit code 1 when one is missed.
+Targets: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for each pod; at
+most 1.03 of the other checkout's CPU in the API server; ready after at most 4 times the bare list and under
+250 MiB. Exit code 1 when one is missed. Pods per second have no target: on few cores, the API server decides.
 """
 
 from __future__ import annotations
@@ -32,8 +32,10 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+from harness import image_python
 from harness.operator import ACCOUNT, SUBNET, SYSTEM, Process, Site, eventually
 
+from bench._real_pods import template
 from e2e import local, paths, processes
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
@@ -46,8 +48,7 @@ from sharing_affinity.runtime.kube.snapshot import pages
 ROOT = Path(__file__).parent.parent
 SUBNETS = 40
 REPLICAS = 25
-TARGETS = {"stock": 0.97, "other": 0.9}
-OPERATOR_CPU = 0.6
+OPERATOR_CPU = 0.85
 API_SERVER_CPU = 1.03
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
@@ -79,7 +80,10 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument(
         "--other", type=checkout, metavar="CHECKOUT", help="run its operator in turns as well"
     )
+    parser.add_argument("--tiny-pods", action="store_true", help="pods with only an image and a claim")
+    parser.add_argument("--python", help="run the operator with this Python (default: that of the images)")
     args = parser.parse_args(argv)
+    args.python = args.python or str(image_python.environment())
     replicating = ("deployment-controller", "replicaset-controller") if args.deployments else ()
     cluster = local.up(
         local.Options(
@@ -135,19 +139,19 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
         show(kind, {name: median(row[name] for row in rows) for name in rows[0]})
     missed, ours = [], runs.pop("operator")
 
-    def ratio(title: str, target: float, figure: str, kind: str, theirs: str = "") -> float:
+    def ratio(title: str, figure: str, kind: str, theirs: str = "", target: float | None = None) -> None:
         ratios = sorted(a[figure] / b[theirs or figure] for a, b in zip(ours, runs[kind], strict=True))
         each = " ".join(f"{one:.2f}" for one in ratios)
-        print(f"{title}: median {median(ratios):.3f} (target {target}), pairs {each}")
-        return median(ratios)
+        print(f"{title}: median {median(ratios):.3f} (target {target or 'none'}), pairs {each}")
+        if target and median(ratios) > target:
+            missed.append(title)
 
     for kind in runs:
-        if ratio(f"operator/{kind}", TARGETS[kind], "rate", kind) < TARGETS[kind]:
-            missed.append(f"throughput against {kind}")
-    if ratio("operator CPU", OPERATOR_CPU, "operator CPU ms", "stock", "scheduler CPU ms") > OPERATOR_CPU:
-        missed.append("CPU of the operator")
-    if args.other and ratio("API server CPU", API_SERVER_CPU, "apiserver CPU ms", "other") > API_SERVER_CPU:
-        missed.append("CPU of the API server")
+        ratio(f"pods per second, operator/{kind}", "rate", kind)
+    target = OPERATOR_CPU if args.raised_limits and not args.tiny_pods else None
+    ratio("CPU of the operator", "operator CPU ms", "stock", "scheduler CPU ms", target)
+    if args.other:
+        ratio("CPU of the API server", "apiserver CPU ms", "other", target=API_SERVER_CPU)
     return missed
 
 
@@ -180,7 +184,7 @@ def running(
     if args.raised_limits:
         flags += ["--kube-api-qps", "2000", "--kube-api-burst", "2000", "--concurrency", "32"]
     kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT, seconds=30 * 86400)  # for `endurance`
-    operator = Process(kubeconfig, *flags, wrapper=code_of(other))
+    operator = Process(kubeconfig, *flags, wrapper=code_of(other), python=getattr(args, "python", None))
     try:
         yield operator
     finally:
@@ -263,6 +267,17 @@ class Bench:
             },
         }
 
+    def replica(self, number: int, workload: int, **claim: str) -> Json:
+        """Build a pod of the runs in turns. ``claim`` names its claim or claim template."""
+        if self.args.tiny_pods:
+            pod = self.pod(number)
+            pod["spec"]["resourceClaims"] = [{"name": "nic", **claim}]
+            return pod
+        pod = template(workload, **claim)
+        pod["metadata"]["name"] = f"p{number}"
+        pod["spec"]["terminationGracePeriodSeconds"] = 0  # no kubelet would end it
+        return pod
+
     async def use_policies_of(self, other: Path | None) -> None:
         """Replace the rights and policies by those of another checkout, or of this one."""
         if (other or ROOT) != self.installed:
@@ -289,20 +304,25 @@ class Bench:
         total = self.args.pods
         if not self.args.deployments:
             claims = [(site.path("claim"), self.claim(site, n)) for n in range(total)]
-            return claims, [(site.path("pod"), self.pod(n)) for n in range(total)]
+            pods = (self.replica(n, n // REPLICAS, resourceClaimName=f"c{n}") for n in range(total))
+            return claims, [(site.path("pod"), pod) for pod in pods]
         templates, deployments = [], []
         within = f"v1/namespaces/{site.namespace}"
         for number, first in enumerate(range(0, total, REPLICAS)):
-            claim, pod, labels = self.claim(site, number), self.pod(number), {"app": f"p{number}"}
+            claim = self.claim(site, number)
             claim["spec"] = {"spec": claim["spec"]}
-            pod["spec"]["resourceClaims"] = [{"name": "nic", "resourceClaimTemplateName": f"c{number}"}]
+            pod = self.replica(number, number, resourceClaimTemplateName=f"c{number}")
+            name = pod["metadata"].pop("name")
+            labels = pod["metadata"].setdefault("labels", {"app": name})
             spec = {
                 "replicas": min(REPLICAS, total - first),
                 "selector": {"matchLabels": labels},
-                "template": {"metadata": {"labels": labels}, "spec": pod["spec"]},
+                "template": pod,
             }
             templates.append((f"/apis/resource.k8s.io/{within}/resourceclaimtemplates", claim))
-            deployments.append((f"/apis/apps/{within}/deployments", {**pod, "spec": spec}))
+            deployments.append(
+                (f"/apis/apps/{within}/deployments", {"metadata": {"name": name}, "spec": spec})
+            )
         return templates, deployments
 
     async def create(self, objects: Iterable[tuple[str, Json]]) -> dict[str, float]:

@@ -60,10 +60,10 @@ class Fork:
         self.send_signal(signal.SIGKILL)
 
 
-def start(argv, wrapper=()):
+def start(argv, wrapper=(), python=None):
     """Start ``sharing-affinity ARGV``. Its output and errors can be read from the result's ``stdout``."""
-    if wrapper or not thrift.wanted():
-        program = [*wrapper, *_NEW_INTERPRETER, *argv]
+    if wrapper or python or not thrift.wanted():
+        program = [*wrapper, python or sys.executable, *_NEW_INTERPRETER[1:], *argv]
         return subprocess.Popen(program, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     reading, writing = os.pipe()
     try:

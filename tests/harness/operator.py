@@ -101,7 +101,14 @@ def answer(cluster: Cluster, *argv: str) -> Json:
 class Program:
     """One process of ``sharing-affinity``. Its log is kept; `kill` is SIGKILL, `stop` is SIGTERM."""
 
-    def __init__(self, command: str, kubeconfig: Path, *flags: str, wrapper: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        command: str,
+        kubeconfig: Path,
+        *flags: str,
+        wrapper: Sequence[str] = (),
+        python: str | None = None,
+    ) -> None:
         self._lines: list[str] = []
         self.port = 0
         """Of the probes."""
@@ -109,7 +116,7 @@ class Program:
             command, "--kubeconfig", str(kubeconfig), "--namespace", SYSTEM,
             "--http", "127.0.0.1:0", "--log-format", "json", "--log-level", "debug", *flags,
         ]  # fmt: skip
-        self.process = forks.start([*map(str, argv)], wrapper)
+        self.process = forks.start([*map(str, argv)], wrapper, python)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
