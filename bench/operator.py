@@ -3,10 +3,10 @@ claims.
 
 One control plane with hand-made nodes. 1000 pods of real size with one shared-device claim each go onto 20
 nodes x 8 devices: through kube-scheduler alone (plain devices), then through the operator (fenced devices,
-extraction, locks, Events), three times in turn, so that a busy machine slows both. Scheduler and operator
-have the client limits they have in clusters; ``--raised-limits`` shows what the CPU allows. Then 10,000
-allocated claims are written and a fresh operator is started: time until it is ready, beside a bare paged
-list with decoding of the same claims, its memory, and what it costs when nothing happens.
+extraction, locks, Events), three times in turn, so that a busy machine slows both. Scheduler, operator and
+controller manager have their default request limits; ``--raised-limits`` shows what the CPU allows. Then
+10,000 allocated claims are written and a fresh operator is started: time until it is ready, beside a bare
+paged list with decoding of the same claims, its memory, and what it costs when nothing happens.
 
 With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
 of another checkout takes its turns too, with its own rights and policies, and this checkout's libraries.
@@ -48,6 +48,7 @@ from sharing_affinity.runtime.kube.snapshot import pages
 ROOT = Path(__file__).parent.parent
 SUBNETS = 40
 REPLICAS = 25
+LIMITED = ("controller-manager", "scheduler", "operator")
 OPERATOR_CPU = 0.85
 API_SERVER_CPU = 1.03
 DEVICES = [f"eth{number}" for number in range(8)]
@@ -71,8 +72,9 @@ def main(argv: Sequence[str]) -> int:
     )
     parser.add_argument(
         "--raised-limits",
-        action="store_true",
-        help="1000 requests/s and more for scheduler and operator, instead of 50 for each",
+        nargs="*",
+        choices=LIMITED,
+        help="1000 requests/s and more for these programs, or for all three",
     )
     parser.add_argument(
         "--deployments", action="store_true", help=f"make the pods by Deployments of {REPLICAS}"
@@ -83,13 +85,15 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--tiny-pods", action="store_true", help="pods with only an image and a claim")
     parser.add_argument("--python", help="run the operator with this Python (default: that of the images)")
     args = parser.parse_args(argv)
+    args.raised_limits = set(LIMITED if args.raised_limits == [] else args.raised_limits or ())
     args.python = args.python or str(image_python.environment())
     replicating = ("deployment-controller", "replicaset-controller") if args.deployments else ()
     cluster = local.up(
         local.Options(
             name=f"bench-{os.getpid()}",
             nodes=0,
-            scheduler_qps=1000 if args.raised_limits else 50,
+            scheduler_qps=1000 if "scheduler" in args.raised_limits else 50,
+            default_controller_qps="controller-manager" not in args.raised_limits,
             controllers=(*FEW_CONTROLLERS, *replicating),
         )
     )
@@ -148,7 +152,7 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
 
     for kind in runs:
         ratio(f"pods per second, operator/{kind}", "rate", kind)
-    target = OPERATOR_CPU if args.raised_limits and not args.tiny_pods else None
+    target = OPERATOR_CPU if args.raised_limits == set(LIMITED) and not args.tiny_pods else None
     ratio("CPU of the operator", "operator CPU ms", "stock", "scheduler CPU ms", target)
     if args.other:
         ratio("CPU of the API server", "apiserver CPU ms", "other", target=API_SERVER_CPU)
@@ -181,7 +185,7 @@ def running(
 ) -> Iterator[Process]:
     """``sharing-affinity run`` with its shipped settings and ``more`` flags, for the time of a block."""
     flags = ["--log-level", "info", "--fence-settle", "0", *more]
-    if args.raised_limits:
+    if args.raised_limits and "operator" in args.raised_limits:
         flags += ["--kube-api-qps", "2000", "--kube-api-burst", "2000", "--concurrency", "32"]
     kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT, seconds=30 * 86400)  # for `endurance`
     operator = Process(kubeconfig, *flags, wrapper=code_of(other), python=getattr(args, "python", None))

@@ -57,6 +57,7 @@ class ControlPlane:
     controllers: tuple[str, ...] | None = None
     scheduler_qps: int = 1000
     admission_config: str = ""
+    default_controller_qps: bool = False
 
     @property
     def url(self) -> str:
@@ -136,8 +137,7 @@ def controller_manager(plane: ControlPlane) -> list[str]:
         f"--controllers={','.join(plane.controllers or ('*',))}",
         "--use-service-account-credentials=true",
         # The default of 20 requests per second is what everybody who deletes pods with claims waits for.
-        "--kube-api-qps=1000",
-        "--kube-api-burst=1000",
+        *(() if plane.default_controller_qps else ("--kube-api-qps=1000", "--kube-api-burst=1000")),
         f"--service-account-private-key-file={plane.pki.key('service-account')}",
         f"--root-ca-file={plane.pki.ca}",
     ]

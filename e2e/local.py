@@ -359,6 +359,7 @@ def _plane(options: Options, folder: Path, binaries: Path, address: str, ports: 
         controllers=options.controllers or (None if real else controlplane.FEW_CONTROLLERS),
         scheduler_qps=options.scheduler_qps,
         admission_config=options.admission_config,
+        default_controller_qps=options.default_controller_qps,
     )
 
 

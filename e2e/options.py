@@ -15,7 +15,8 @@ class Options:
     `nodes=0` and all otherwise, ("*",) starts all. `scheduler_qps` (local only): requests per second of
     kube-scheduler. `admission_config` (local only): the file with the API server's AdmissionConfiguration.
     `definitions` (local only): files with CRDs to apply before the garbage collector starts, which looks for
-    new kinds only every 30 s.
+    new kinds only every 30 s. `default_controller_qps` (local only): kube-controller-manager keeps its own
+    request limit.
     """
 
     name: str = "default"
@@ -27,3 +28,4 @@ class Options:
     scheduler_qps: int = 1000
     admission_config: str = ""
     definitions: tuple[Path, ...] = ()
+    default_controller_qps: bool = False
