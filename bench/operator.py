@@ -10,10 +10,12 @@ paged list with decoding of the same claims, its memory, and what it costs when 
 
 With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
 of another checkout takes its turns too, with its own rights and policies, and this checkout's libraries.
+``--admission`` adds the API server's time in admission policies, for pods that come one by one after a run.
 
-Targets: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for each pod; at
-most 1.03 of the other checkout's CPU in the API server; ready after at most 4 times the bare list and under
-250 MiB. Exit code 1 when one is missed. Pods per second have no target: on few cores, the API server decides.
+Targets: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for each pod;
+the policies add at most 3 % to the API server's CPU with the other checkout; ready after at most 4 times the
+bare list and under 250 MiB. Exit code 1 when one is missed. Pods per second have no target: on few cores, the
+API server decides them.
 """
 
 from __future__ import annotations
@@ -35,6 +37,7 @@ from typing import Any
 from harness import image_python
 from harness.operator import ACCOUNT, SUBNET, SYSTEM, Process, Site, eventually
 
+from bench._admission import policy_times
 from bench._real_pods import template
 from e2e import local, paths, processes
 from e2e.cluster import Cluster
@@ -50,7 +53,8 @@ SUBNETS = 40
 REPLICAS = 25
 LIMITED = ("controller-manager", "scheduler", "operator")
 OPERATOR_CPU = 0.85
-API_SERVER_CPU = 1.03
+ADDED_POLICIES = 3
+SINGLES = 24
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
 
@@ -82,6 +86,7 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument(
         "--other", type=checkout, metavar="CHECKOUT", help="run its operator in turns as well"
     )
+    parser.add_argument("--admission", action="store_true", help="measure the time in admission policies")
     parser.add_argument("--tiny-pods", action="store_true", help="pods with only an image and a claim")
     parser.add_argument("--python", help="run the operator with this Python (default: that of the images)")
     args = parser.parse_args(argv)
@@ -143,19 +148,25 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
         show(kind, {name: median(row[name] for row in rows) for name in rows[0]})
     missed, ours = [], runs.pop("operator")
 
-    def ratio(title: str, figure: str, kind: str, theirs: str = "", target: float | None = None) -> None:
-        ratios = sorted(a[figure] / b[theirs or figure] for a, b in zip(ours, runs[kind], strict=True))
-        each = " ".join(f"{one:.2f}" for one in ratios)
-        print(f"{title}: median {median(ratios):.3f} (target {target or 'none'}), pairs {each}")
-        if target and median(ratios) > target:
+    def report(title: str, pairs: Iterable[float], target: float | None = None) -> None:
+        values = sorted(pairs)
+        each = " ".join(f"{one:.2f}" for one in values)
+        print(f"{title}: median {median(values):.3f} (target {target or 'none'}), pairs {each}")
+        if target and median(values) > target:
             missed.append(title)
 
+    def ratios(figure: str, kind: str, theirs: str = "") -> Iterator[float]:
+        return (a[figure] / b[theirs or figure] for a, b in zip(ours, runs[kind], strict=True))
+
     for kind in runs:
-        ratio(f"pods per second, operator/{kind}", "rate", kind)
+        report(f"pods per second, operator/{kind}", ratios("rate", kind))
     target = OPERATOR_CPU if args.raised_limits == set(LIMITED) and not args.tiny_pods else None
-    ratio("CPU of the operator", "operator CPU ms", "stock", "scheduler CPU ms", target)
+    report("CPU of the operator", ratios("operator CPU ms", "stock", "scheduler CPU ms"), target)
     if args.other:
-        ratio("CPU of the API server", "apiserver CPU ms", "other", target=API_SERVER_CPU)
+        report("CPU of the API server", ratios("apiserver CPU ms", "other"))
+    if args.other and args.admission:
+        added = (a["policies %"] - b["policies %"] for a, b in zip(ours, runs["other"], strict=True))
+        report("added policies, % of the API server's CPU", added, ADDED_POLICIES)
     return missed
 
 
@@ -299,9 +310,21 @@ class Bench:
         named = () if other else (f"--self-tainting-drivers={site.driver}",)
         with running(self.cluster, self.args, other, named) if kind != "stock" else nullcontext() as operator:
             figures = await self.measure(site, operator)
+            if self.args.admission and operator is not None:
+                singles = (partial(self.single, site, self.args.pods + n) for n in range(SINGLES))
+                figures |= await policy_times(self.admin, singles)
+                # The speed of a shared core changes between runs, so only shares can be compared.
+                figures["policies %"] = 100 * figures["policies ms"] / figures["apiserver CPU ms"]
             await self.clear(site)
         site.close()
         return figures
+
+    async def single(self, site: Site, number: int) -> None:
+        """Make one pod with its claim, and wait until it is bound."""
+        pod = self.replica(number, number // REPLICAS, resourceClaimName=f"c{number}")
+        await self.create([(site.path("claim"), self.claim(site, number))])
+        await self.create([(site.path("pod"), pod)])
+        await asyncio.to_thread(site.until_bound, f"p{number}")
 
     def workload(self, site: Site) -> tuple[list[tuple[str, Json]], list[tuple[str, Json]]]:
         """Paths and objects: those that exist before a run, and those that start it."""
