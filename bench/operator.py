@@ -35,7 +35,7 @@ from statistics import median
 from typing import Any
 
 from harness import image_python
-from harness.operator import ACCOUNT, SUBNET, SYSTEM, Process, Site, eventually
+from harness.operator import ACCOUNT, MERGE, SUBNET, SYSTEM, Process, Site, eventually
 
 from bench._admission import policy_times
 from bench._real_pods import template
@@ -315,7 +315,10 @@ class Bench:
                 figures |= await policy_times(self.admin, singles)
                 # The speed of a shared core changes between runs, so only shares can be compared.
                 figures["policies %"] = 100 * figures["policies ms"] / figures["apiserver CPU ms"]
-            await self.clear(site)
+            if "controller-manager" in self.args.raised_limits:
+                await self.clear(site)
+            else:
+                await self.clear_without_controllers(site)
         site.close()
         return figures
 
@@ -371,6 +374,17 @@ class Bench:
                 names = [o["metadata"]["name"] for o in left if "deletionTimestamp" not in o["metadata"]]
                 await self.many(partial(self.delete, f"{path}/{name}") for name in names)
                 await asyncio.sleep(0.3)
+
+    async def clear_without_controllers(self, site: Site) -> None:
+        """At its default limit, the controller manager would need minutes to release the claims."""
+        self.cluster.kill("controller-manager")
+        claims = (await self.admin.request("GET", site.path("claim")))["items"]
+        release = partial(
+            self.admin.request, "PATCH", body={"metadata": {"finalizers": None}}, content_type=MERGE
+        )
+        await self.many(partial(release, site.path("claim", o["metadata"]["name"])) for o in claims)
+        await self.clear(site)
+        self.cluster.start("controller-manager")
 
     async def measure(self, site: Site, operator: Process | None) -> dict[str, float]:
         name, claims, pods, total = site.namespace, site.path("claim"), site.path("pod"), self.args.pods
