@@ -49,7 +49,7 @@ class Agreeing:
             raise ApiError(404, "NotFound", path)
         return {"apiVersion": "", "kind": "", "metadata": {"name": "", "uid": ""}, "items": []}
 
-    async def write(self, order, _wanted):
+    async def write(self, order, _wanted, _priority):
         """It is for the test to show an allocation."""
         await asyncio.sleep(1)
         claim = self._objects.get(("ResourceClaim", order.namespace, order.name), {})

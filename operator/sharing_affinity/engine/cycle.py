@@ -138,7 +138,8 @@ class SchedulingCycle:
         claim = None
         if isinstance(decision, Unplaced) and decision.claim:
             claim = self._state.claims.get((turn.pod[0], decision.claim))
-        return Decided(turn.pod, decision, uids, turn.unhinted, claim.meta.uid if claim is not None else "")
+        claim_uid, priority = claim.meta.uid if claim is not None else "", self._state.pods[turn.pod].priority
+        return Decided(turn.pod, decision, uids, turn.unhinted, claim_uid, priority)
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
         decision = self._placer.decide(pod, now, new_uuid, detail)

@@ -353,6 +353,8 @@ class Decided:
     unhinted: bool = False
     claim_uid: str = ""
     """UID of the claim that has to be changed, if any."""
+    priority: int = 0
+    """The priority of ``pod``."""
 
 
 @dataclass(frozen=True, slots=True)

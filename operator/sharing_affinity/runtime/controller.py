@@ -443,7 +443,7 @@ class Controller:
         for decided in result.decided:
             if isinstance(decided.decision, Placed):
                 if decided.decision.writes and may_write:
-                    self.writes.place(decided.decision, self.reporting.placed(decided))
+                    self.writes.place(decided.decision, self.reporting.placed(decided), decided.priority)
                 elif decided.decision.writes:
                     # This replica is stopping, or no longer leads.
                     self._forget(decided.decision)

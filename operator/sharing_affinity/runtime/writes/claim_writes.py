@@ -66,13 +66,13 @@ class ClaimWrites:
     def busy(self) -> bool:
         return bool(self._tasks)
 
-    def place(self, placed: Placed, decision: str) -> None:
+    def place(self, placed: Placed, decision: str, priority: int = 0) -> None:
         """Write the allocations of a placement that the engine has assumed."""
         loop = asyncio.get_running_loop()
         needed = [self._written[uid] for uid in placed.after if uid in self._written]
         written = {write.uid: loop.create_future() for write in placed.writes}
         self._written |= written
-        self._start(self._place(placed, decision, needed, written))
+        self._start(self._place(placed, decision, priority, needed, written))
 
     def withdraw(self, uids: Iterable[str]) -> None:
         """Write nothing more to these claims: kube-scheduler allocates their devices now."""
@@ -135,6 +135,7 @@ class ClaimWrites:
         self,
         placed: Placed,
         decision: str,
+        priority: int,
         needed: list[asyncio.Future[bool]],
         written: Mapping[str, asyncio.Future[bool]],
     ) -> None:
@@ -143,7 +144,7 @@ class ClaimWrites:
             why = "an allocation this one relied on was not written"
             results = [Result(write.uid, Outcome.RETRY, why) for write in placed.writes]
         else:
-            results = await asyncio.gather(*(self._write(w, written[w.uid]) for w in placed.writes))
+            results = await asyncio.gather(*(self._write(w, written[w.uid], priority) for w in placed.writes))
         for write, result in zip(placed.writes, results, strict=True):
             written[write.uid].set_result(result.outcome is Outcome.WRITTEN)
             self._metrics.writes.labels(result.outcome.value).inc()
@@ -157,10 +158,12 @@ class ClaimWrites:
         if all(result.outcome is Outcome.WRITTEN for result in results):
             self._reporting.allocated(placed, decision)
 
-    async def _write(self, write: ClaimWrite, written: asyncio.Future[bool]) -> Result:
+    async def _write(self, write: ClaimWrite, written: asyncio.Future[bool], priority: int) -> Result:
         try:
             # After another replica has led, this one writes nothing that it decided before.
-            return await self._writer.write(write, lambda: self._leads() and written not in self._withdrawn)
+            return await self._writer.write(
+                write, lambda: self._leads() and written not in self._withdrawn, priority
+            )
         except Exception as error:
             # A defect must not block the claim, nor the placements that rely on it.
             log.exception("write failed", claim=f"{write.namespace}/{write.name}")

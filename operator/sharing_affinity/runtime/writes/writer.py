@@ -11,7 +11,7 @@ Before each request the lease is checked. The deadline of a request is never aft
 write without an answer is settled by :mod:`lost_writes`.
 
 Each namespace has a limit of concurrent writes. So a slow webhook for one namespace does not delay the
-others.
+others. Within a namespace, allocations go by priority (:mod:`slots`).
 
 Claims are raw JSON here, so that unknown fields and the nulls of opaque parameters are returned unchanged.
 """
@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 from random import Random
@@ -38,6 +39,7 @@ from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.writes.slots import Slots
 
 BINDING_HINT: Final = "resourceclaims/binding"
 
@@ -74,15 +76,17 @@ class Writer:
         self._client, self._budget, self._pacer = client, budget, pacer
         self._new_id, self._random = new_id, random
         self._concurrency, self._timeout = concurrency, timeout
-        self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+        self._slots: WeakValueDictionary[str, Slots] = WeakValueDictionary()
 
-    def _slot(self, namespace: str) -> asyncio.Semaphore:
-        return self._slots.setdefault(namespace, asyncio.Semaphore(self._concurrency))
+    def _slot(self, namespace: str, priority: int | None = None) -> AbstractAsyncContextManager[None]:
+        return self._slots.setdefault(namespace, Slots(self._concurrency)).take(priority)
 
-    async def write(self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True) -> Result:
-        """Write an allocation, as long as it is ``wanted``."""
+    async def write(
+        self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True, priority: int = 0
+    ) -> Result:
+        """Write an allocation, as long as it is ``wanted``. ``priority`` is that of its pod."""
         attempt = self._new_id()
-        async with self._slot(order.namespace):
+        async with self._slot(order.namespace, priority):
             return replace(await self._write(order, attempt, wanted), attempt=attempt)
 
     async def _write(self, order: ClaimWrite, attempt: str, wanted: Callable[[], bool]) -> Result:

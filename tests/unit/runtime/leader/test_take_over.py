@@ -53,7 +53,7 @@ class Writer:
             raise ApiError(403, "Forbidden", f"policy labels denies the request for {name}")
         return True
 
-    async def write(self, order: ClaimWrite, wanted: object) -> Result:
+    async def write(self, order: ClaimWrite, wanted: object, priority: int = 0) -> Result:
         self.written[order.name] = order.allocation["devices"]["results"][0]["device"]
         return Result(order.uid, Outcome.WRITTEN)
 
@@ -67,7 +67,7 @@ async def test_a_claim_is_written_again_before_the_answer_about_its_lost_write()
             await until(lambda: name in self.written)
             return True
 
-        async def write(self, order: ClaimWrite, wanted: object) -> Result:
+        async def write(self, order: ClaimWrite, wanted: object, priority: int = 0) -> Result:
             await super().write(order, wanted)
             return await asyncio.get_running_loop().create_future()
 

@@ -28,7 +28,7 @@ class Writer:
         self._answers: dict[str, asyncio.Future[Outcome]] = {}
         self.wanted: Callable[[], bool] = lambda: True
 
-    async def write(self, order: ClaimWrite, wanted: Callable[[], bool]) -> Result:
+    async def write(self, order: ClaimWrite, wanted: Callable[[], bool], priority: int = 0) -> Result:
         answer = self._answers[order.name] = asyncio.get_running_loop().create_future()
         self.asked.append(order.name)
         self.wanted = wanted
@@ -166,7 +166,7 @@ async def test_a_write_that_ends_late_leaves_a_later_write_of_its_claim_alone() 
 
 async def test_an_unexpected_error_in_a_write_counts_as_a_lost_write() -> None:
     class Broken(Writer):
-        async def write(self, order: ClaimWrite, wanted: Callable[[], bool]) -> Result:
+        async def write(self, order: ClaimWrite, wanted: Callable[[], bool], priority: int = 0) -> Result:
             self.asked.append(order.name)
             raise RuntimeError("a defect")
 

@@ -1,0 +1,53 @@
+"""Limits the requests that are in progress for one namespace, and chooses which one starts next.
+
+Allocations start by the priority of their pods, and within one priority in the order of the decisions. Other
+requests start in the order of their arrival. If both sorts wait, they take turns, so neither can starve.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import heapq
+import itertools
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+_Lane = list[tuple[int, int, asyncio.Future[None]]]
+
+
+class Slots:
+    def __init__(self, count: int) -> None:
+        self._free, self._serial = count, itertools.count()
+        self._allocations: _Lane = []
+        self._others: _Lane = []
+        self._lanes = [self._allocations, self._others]
+        """The heaps of waiting requests. The first one has the next turn."""
+
+    @asynccontextmanager
+    async def take(self, priority: int | None = None) -> AsyncIterator[None]:
+        """Hold a slot. Only an allocation has a ``priority``."""
+        if self._free:
+            self._free -= 1
+        else:
+            turn = asyncio.get_running_loop().create_future()
+            lane = self._others if priority is None else self._allocations
+            heapq.heappush(lane, (-(priority or 0), next(self._serial), turn))
+            try:
+                await turn
+            except asyncio.CancelledError:
+                if not turn.cancelled():  # it got the slot just before
+                    self._pass_on()
+                raise
+        try:
+            yield
+        finally:
+            self._pass_on()
+
+    def _pass_on(self) -> None:
+        while lane := self._lanes[0] or self._lanes[1]:
+            if not (turn := heapq.heappop(lane)[2]).cancelled():
+                turn.set_result(None)
+                if lane is self._lanes[0]:
+                    self._lanes.reverse()
+                return
+        self._free += 1
