@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
-from sharing_affinity.api import BadObject, Claim, parse_claim
+from sharing_affinity.api import BadObject, Claim, Node, Pod, parse_claim
 from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.holders import recorded_devices
 from sharing_affinity.engine.state.versions import older
@@ -16,6 +17,8 @@ from sharing_affinity.engine.types import Applied, Changes, Gone, Notice
 
 STEP: Final = 200
 """Claims to look at in one step, which takes about 10 ms."""
+_GLANCES: Final = 1000
+"""The same for objects that are parsed already."""
 
 
 def _parse(claims: Iterable[Mapping[str, Any]]) -> dict[str, Claim]:
@@ -104,22 +107,32 @@ def _held(state: ClusterState, uid: str) -> tuple[tuple[str, ...], ...]:
 
 def misplaced(state: ClusterState) -> tuple[Notice, ...]:
     """Bound pods with a claim that is allocated for another node."""
-    found = []
-    for key in {key for keys in state.pods_of_claim.values() for key in keys}:
-        pod = state.pods[key]
-        node = state.nodes.get(pod.node_name)
-        if node is None or pod.finished:
-            continue
-        for entry in pod.claims:
-            claim = state.claims.get((pod.meta.namespace, entry.claim))
-            selector = claim.allocation.node_selector if claim is not None and claim.allocation else None
-            if selector is not None and not selector.matches(node.name, node.labels):
-                text = (
-                    f"it runs on {node.name}, but claim {entry.claim} is allocated for another node; "
-                    "delete the pod"
-                )
-                found.append(Notice(NoticeReason.MISPLACED, "Pod", *pod.key, text, pod.meta.uid))
+    found = chain.from_iterable(misplaced_steps(inventory(state)))
     return tuple(sorted(found, key=lambda notice: (notice.namespace, notice.name)))
+
+
+def misplaced_steps(known: Inventory) -> Iterator[list[Notice]]:
+    """As `misplaced`, in short steps."""
+    nodes = {node.name: node for node in dict(known.setting)["Node"] if isinstance(node, Node)}
+    claims: dict[tuple[str, str], Claim] = {}
+    for start in range(0, len(known.claims), _GLANCES):
+        claims |= {claim.key: claim for claim in known.claims[start : start + _GLANCES]}
+        yield []
+    for start in range(0, len(known.pods), _GLANCES):
+        pods = (pod for pod in known.pods[start : start + _GLANCES] if pod.claims and not pod.finished)
+        yield [notice for pod in pods for notice in _misplaced(pod, nodes.get(pod.node_name), claims)]
+
+
+def _misplaced(pod: Pod, node: Node | None, claims: Mapping[tuple[str, str], Claim]) -> Iterator[Notice]:
+    for entry in pod.claims:
+        claim = claims.get((pod.meta.namespace, entry.claim))
+        selector = claim.allocation.node_selector if claim is not None and claim.allocation else None
+        if node is not None and selector is not None and not selector.matches(node.name, node.labels):
+            text = (
+                f"it runs on {node.name}, but claim {entry.claim} is allocated for another node; "
+                "delete the pod"
+            )
+            yield Notice(NoticeReason.MISPLACED, "Pod", *pod.key, text, pod.meta.uid)
 
 
 def rebuild(state: ClusterState, claims: Iterable[Mapping[str, Any]] | None, now: float) -> Changes:

@@ -173,6 +173,10 @@ class Engine:
         others = sum(len(pods) for answer, pods, _ in self._state.pending.refused() if _is_foreign(answer))
         return len(self._state.pending) - others
 
+    def undecided(self) -> tuple[PodKey, ...]:
+        """The pods without an answer since they were created or changed."""
+        return tuple(self._state.pending.unanswered())
+
     def unsettled(self) -> Mapping[str, tuple[str, str]]:
         """Claims with a lost write, which may still allocate them: UID to namespace and name."""
         return self._state.unsettled()
@@ -222,7 +226,7 @@ class Engine:
 
     def expects_plans(self) -> bool:
         """Whether :meth:`plan` and :meth:`review_plans` have to be called soon, also if nothing changes."""
-        return self._admission.busy or self._supervisor.busy
+        return self._admission.busy or self._supervisor.busy or self._stalls.busy
 
     def resume_plans(self, now: float) -> None:
         """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""

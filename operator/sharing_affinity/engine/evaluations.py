@@ -62,6 +62,17 @@ def at_once(steps: Steps[T]) -> T:
             return cast("T", end.value)
 
 
+def coarser(steps: Steps[T], count: int) -> Steps[T]:
+    """Take ``count`` tiny steps as one."""
+    while True:
+        try:
+            for _ in range(count):
+                next(steps)
+        except StopIteration as end:
+            return cast("T", end.value)
+        yield
+
+
 def final_answer(ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
     """The answer once no work is left, for callers that can wait. ``evaluate`` is `Evaluations.run`."""
 

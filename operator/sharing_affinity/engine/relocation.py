@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.evaluations import catch_up
+from sharing_affinity.engine.evaluations import Steps, at_once, catch_up
 from sharing_affinity.engine.placement.attempt import Attempt, IsClosed
 from sharing_affinity.engine.placement.contest import Winner
 from sharing_affinity.engine.placement.ordinary import tentative_holds
@@ -34,10 +34,20 @@ class Lock(NamedTuple):
 
 def loose_locks(state: ClusterState) -> list[Lock]:
     """The locks whose holders may fit on fewer devices."""
+    return at_once(find_loose_locks(state))
+
+
+def find_loose_locks(state: ClusterState) -> Steps[list[Lock]]:
+    """As `loose_locks`, with a step for each pool and each lock. The state may change between two steps."""
     held = {device: (device[0], state.ledger.occupancy(device).keys) for device in state.ledger.devices()}
-    counts = Counter(held.values())
-    pools = sorted({device[:2] for device, lock in held.items() if counts[lock] > 1})
-    return loose_among(device_uses(state, pools))
+    counts, uses, found = Counter(held.values()), list[DeviceUse](), list[Lock]()
+    for pool in sorted({device[:2] for device, lock in held.items() if counts[lock] > 1}):
+        uses += device_uses(state, [pool])
+        yield
+    for devices in by_lock(uses).values():
+        found += loose_among(devices)
+        yield
+    return found
 
 
 def loose_among(uses: Iterable[DeviceUse]) -> list[Lock]:

@@ -10,8 +10,10 @@ from harness.closed_loop.situations import ANCHOR, WAITER, WEB, done, outcome, p
 from harness.closed_loop.workloads import Ask, Want
 
 from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine.preemption import admission
 from sharing_affinity.engine.preemption.moving import Moving
 from sharing_affinity.engine.preemption.planner import Planner
+from sharing_affinity.engine.preemption.repacker import Repacker
 from sharing_affinity.engine.state.phases import Phase
 from sharing_affinity.engine.types import Evict
 from sharing_affinity.runtime.plan_turns import PlanTurns
@@ -299,6 +301,19 @@ def test_a_fresh_engine_computes_the_same_phase_after_every_event(controller, fa
 # Errors.
 
 
+def test_a_survey_in_steps_holds_no_turn_and_finds_the_same_move(monkeypatch):
+    cluster, looked, candidates = pair(), [], Repacker._candidates
+    monkeypatch.setattr(admission, "SURVEY_STEP", 1)
+    monkeypatch.setattr(Repacker, "_candidates", lambda *given: looked.append(1) or candidates(*given))
+    cluster.deploy(WAITER._replace(priority=100))
+    refuse_all(cluster)
+    while not looked:
+        cluster.engine.plan(cluster.now, iter((True, False)).__next__)
+    assert (len(looked), cluster.engine.expects_plans()) == (1, True)
+    cluster.run()
+    assert outcome(cluster) == (1, [])
+
+
 def broken(*_):
     raise KeyError("a fault of the planner")
 
@@ -313,6 +328,15 @@ def test_an_error_in_a_plan_ends_it_and_the_replica_still_returns(monkeypatch):
     assert (type(error), cluster.engine.plans()) == (KeyError, ())
     assert "internal error" in cluster.engine.notices()[-1].message
     assert outcome(cluster) == (1, ["waiter"])
+
+
+def test_an_error_in_a_later_step_of_a_survey_is_not_repeated(monkeypatch):
+    cluster, turns = pair(), PlanTurns(lambda: 0.0)
+    cluster.deploy(WAITER)
+    refuse_all(cluster)
+    monkeypatch.setattr(admission, "SURVEY_STEP", 1)
+    monkeypatch.setattr(Repacker, "_candidates", broken)
+    assert [len(turns.take(cluster.engine, cluster.now + n).errors) for n in range(2)] == [1, 0]
 
 
 def test_an_error_in_planning_drops_the_pod_until_its_next_try(monkeypatch):

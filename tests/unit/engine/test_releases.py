@@ -11,7 +11,7 @@ from harness.worlds import START, World, nics
 
 from sharing_affinity.api import Allocation, Claim
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine import Unplaced, releases
+from sharing_affinity.engine import Unplaced, audit, releases
 
 JSON = dict[str, Any]
 
@@ -380,6 +380,17 @@ def test_misplaced_pods_are_reported() -> None:
     w.show(o.node("node-b"))
     change(w, "Pod", "pod", spec={"nodeName": "node-b"})
     assert [(n.reason, n.name) for n in w.engine.misplaced()] == [("Misplaced", "pod")]
+
+
+def test_misplaced_pods_are_searched_in_steps_that_span_events(monkeypatch) -> None:
+    w = placed()
+    w.show(o.node("node-b"), o.pod("other", nodeName="node-b"))
+    change(w, "Pod", "pod", spec={"nodeName": "node-b"})
+    monkeypatch.setattr(audit, "_GLANCES", 1)
+    steps = audit.misplaced_steps(w.engine.inventory())
+    assert next(steps) == []
+    w.gone("Pod", "other", "default")
+    assert [[notice.name for notice in step] for step in steps] == [["pod"], []]
 
 
 def test_audit_names_what_differs() -> None:

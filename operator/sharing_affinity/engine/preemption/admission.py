@@ -17,12 +17,14 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple, TypeVar
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
@@ -48,12 +50,27 @@ RETRY: Final = 30.0
 """Seconds until repacking is tried again for a pod. The end of any other pod may have made it possible."""
 SURVEYS: Final = 2.0
 """Seconds for which waiting pods share a survey of the devices that can be emptied."""
+SURVEY_STEP: Final = 100
+"""Pools, locks and devices to look at in one step of a survey."""
 READING: Final = 10.0
 """Seconds after which no further workloads are read for a pod. The next try begins at other nodes."""
 
 
 class _UnreadError(Exception):
     """Workloads have to be read before a plan can be made."""
+
+
+class _UnsurveyedError(Exception):
+    """A survey needs further steps before a plan can be made."""
+
+
+@dataclass(slots=True)
+class _Surveying:
+    """A survey that spans events. ``pods`` were queued when it began, so it is recent enough for them."""
+
+    steps: Steps[Survey]
+    pods: set[PodKey]
+    revision: int
 
 
 class _Proposal(NamedTuple):
@@ -80,6 +97,9 @@ class Admission:
         self._offset = 0
         self._survey: tuple[float, int, Survey] = (float("-inf"), 0, {})
         """With its time, and `Moves.revision`."""
+        self._surveying: _Surveying | None = None
+        self._surveyed: set[PodKey] = set()
+        """The queued pods for which the last survey in steps was made."""
         self.closings = 0
         """The number of devices that were closed since the last review."""
 
@@ -138,6 +158,16 @@ class Admission:
         if not self._order or self._has_read():
             self._offer_again()
             return Changes()
+        if self._surveying is not None:
+            try:
+                self._go_on_surveying(self._surveying, now)
+            except Exception:
+                # As after any error, the pod waits for its next try. Otherwise the survey would begin again.
+                self._queued.discard(key := heapq.heappop(self._order)[2])
+                if key in self._state.pending:
+                    self._plans.moves.helps.setdefault(key, False)
+                raise
+            return Changes()
         key = (place := heapq.heappop(self._order))[2]
         self._queued.discard(key)
         began = self._reading.pop(key, now)
@@ -145,6 +175,12 @@ class Admission:
             proposal = self.attempt(key, now, partial(self._plan, began))
         except _UnreadError:
             self._reading[key] = began
+            return Changes()
+        except _UnsurveyedError:
+            self._queued.add(key)
+            heapq.heappush(self._order, place)
+            if began != now:
+                self._reading[key] = began
             return Changes()
         except NotReady:
             if self._state.extractions.busy or self._state.device_index.busy or self._state.pool_cache.stale:
@@ -155,9 +191,20 @@ class Admission:
         finally:
             # Also after an error: the plan for new nodes waits for this answer.
             done = key not in self._queued and key not in self._reading
+            if done:
+                self._surveyed.discard(key)
             if done and self._state.options.repack and key in self._state.pending:
                 self._plans.moves.helps.setdefault(key, False)
         return self._begin(proposal, now) if proposal is not None else Changes()
+
+    def _go_on_surveying(self, surveying: _Surveying, now: float) -> None:
+        self._surveying = None  # also after an error
+        try:
+            next(surveying.steps)
+        except StopIteration as end:
+            self._survey, self._surveyed = (now, surveying.revision, end.value), surveying.pods
+        else:
+            self._surveying = surveying
 
     def _offer_again(self) -> None:
         """Workloads were read, or a plan has ended. It may have had the device or share that a pod needs."""
@@ -205,12 +252,19 @@ class Admission:
         return _Proposal(plan, tuple(dict.fromkeys(rivals)), option.moves)
 
     def _repacking(self, attempt: Attempt, began: float, *, exact: bool) -> tuple[Option | None, bool]:
-        """The best moves, and whether the pod's room is coming without them. Raises `_UnreadError`."""
+        """The best moves, and whether the pod's room is coming without them. Raises `_UnreadError` and
+        `_UnsurveyedError`."""
         now, (at, revision, survey) = attempt.now, self._survey
         repacker = Repacker(self._state, self.placer, now, began - RECENT)
         unchanged = now == at and revision == self._plans.moves.revision
-        if exact or not (unchanged or at < now < at + SURVEYS):
-            self._survey = now, self._plans.moves.revision, (survey := repacker.survey())
+        is_recent = not exact and (unchanged or at < now < at + SURVEYS)
+        if not is_recent and attempt.pod.key not in self._surveyed:
+            steps = coarser(repacker.survey_steps(), SURVEY_STEP)
+            self._go_on_surveying(_Surveying(steps, set(), self._plans.moves.revision), now)
+            if self._surveying is not None:
+                self._surveying.pods = {attempt.pod.key, *self._queued}
+                raise _UnsurveyedError
+            survey = self._survey[2]
         # Few devices are all tried. Then the same one wins among equals as in a simulation.
         option = self.planner(attempt, NODES, rotating=len(survey) > NODES // 4).to_repack(repacker, survey)
         coming = option is not None and is_room_coming(self.placer, attempt, repacker.workloads, now)

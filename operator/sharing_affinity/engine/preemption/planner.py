@@ -129,13 +129,14 @@ class Planner:
         self,
         on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None],
         among: Collection[str] | None = None,
+        is_final: Callable[[Option | None], bool] = lambda _: False,
     ) -> Option | None:
         best: Option | None = None
         compared = 0
         for node, held in self._nodes(among):
             best = on_node(node, held, best.cost if best else (float("inf"),)) or best
             compared += best is not None
-            if compared >= self._compared or self._searches >= SEARCHES:
+            if compared >= self._compared or self._searches >= SEARCHES or is_final(best):
                 break
         return best
 
@@ -208,7 +209,12 @@ class Planner:
         self._evicts = False
         nodes = {device.node for _, device in survey.values()}
         on_node = partial(self._repack_on, repacker, survey)
-        return self._best(on_node, None if "" in nodes else nodes) if survey else None
+
+        def is_final(best: Option | None) -> bool:
+            """No plan moves fewer pods than one, and no further node is judged without its workloads."""
+            return (best is not None and len(best.moves) == 1) or len(repacker.workloads.awaited) >= _READS
+
+        return self._best(on_node, None if "" in nodes else nodes, is_final) if survey else None
 
     def _repack_on(
         self, repacker: Repacker, survey: Survey, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost

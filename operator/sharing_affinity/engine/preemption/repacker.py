@@ -18,6 +18,7 @@ from typing import Final
 
 from sharing_affinity.api import KeyMap, Node, Pod
 from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.placement import packing
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.contest import Winner
@@ -27,7 +28,7 @@ from sharing_affinity.engine.placement.sample import ALL_NODES
 from sharing_affinity.engine.placement.scores import Scorer
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
 from sharing_affinity.engine.preemption.outcome import Outcome, devices_of, without
-from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
+from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, find_loose_locks, mover_of
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.moves import Move, Mover
@@ -103,8 +104,17 @@ class Repacker:
 
     def survey(self) -> Survey:
         """Find the devices whose holders may move. This looks at all locks, and reads no workload."""
-        devices = ((lock, device) for lock in loose_locks(self._state) for device in lock.emptiable)
-        return {device.id: (lock, device) for lock, device in devices if self._candidates(lock, device)}
+        return at_once(self.survey_steps())
+
+    def survey_steps(self) -> Steps[Survey]:
+        """As `survey`, in tiny steps. The state may change between them: `movers` checks a device again."""
+        found: Survey = {}
+        for lock in (yield from find_loose_locks(self._state)):
+            for device in lock.emptiable:
+                if self._candidates(lock, device):
+                    found[device.id] = lock, device
+                yield
+        return found
 
     def movers(self, lock: Lock, device: DeviceUse) -> list[Mover]:
         """The pods to move for a device. None of them, unless all may."""
@@ -122,7 +132,12 @@ class Repacker:
             return []
         if any(device.id in self._past.origins.get(pod.meta.uid, ()) for pod in pods):
             return []  # it has returned after a move that failed
-        elsewhere = {other.node for other in lock.devices if other is not device}
+        elsewhere: set[str] = set()
+        for other in lock.devices:
+            if other is not device:
+                elsewhere.add(other.node)
+            if len(elsewhere) > 1:
+                return pods
         for replicas in map(self.siblings, {pod.owner_uid: pod for pod in pods}.values()):
             # Rule 3, before any move is played. It is the usual reason in a cluster that is repacked.
             left = elsewhere | {pod.node_name for pod in replicas if pod not in pods}

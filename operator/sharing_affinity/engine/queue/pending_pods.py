@@ -310,12 +310,16 @@ class PendingPods:
         groups = (g for g in self._groups.values() if g.stage is not _Stage.PARKED or not g.parking.patient)
         return chain(self._new, chain.from_iterable(group.members for group in groups))
 
-    def undecided_since(self) -> str | None:
-        """The creationTimestamp of the oldest pod that is new, or waits for an evaluation."""
+    def unanswered(self) -> Iterator[PodKey]:
+        """The pods that are new, or wait for an evaluation."""
         evaluating = (
             keys for answer, keys, _ in self.refused() if answer.reason is Reason.EXTRACTION_PENDING
         )
-        return min((self._places[key][1] for keys in (self._new, *evaluating) for key in keys), default=None)
+        return chain(self._new, *evaluating)
+
+    def undecided_since(self) -> str | None:
+        """The creationTimestamp of the oldest pod that is `unanswered`."""
+        return min((self._places[key][1] for key in self.unanswered()), default=None)
 
     def happened(self, hints: Iterable[Hint]) -> None:
         """Wake the groups that wait for one of these hints."""

@@ -1,12 +1,19 @@
-"""Plays the rest of a rollout in a `WhatIf`: old pods leave, and copies of a waiting pod arrive."""
+"""Plays the rest of a rollout in a `WhatIf`: old pods leave, and copies of a waiting pod arrive.
+
+A long rehearsal has pauses, in which its changes are taken back. Afterwards it makes them again. If nodes do
+not depend on each other, it does so only for the nodes that it looks at.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from functools import partial
+from typing import Final
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.storage import NO_STORAGE
+from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.placement import node_choice
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
@@ -19,7 +26,10 @@ from sharing_affinity.engine.state.moves import Move, Mover
 from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.locks import DeviceId, Hold
+
+STEP: Final = 40
+"""Pods that leave or arrive between two pauses."""
 
 
 class Rehearsal:
@@ -34,17 +44,52 @@ class Rehearsal:
         self.arrived = 0
         self.shares_claim = any(not claim.owner_pod for claim in self._claims)
         """Whether all new pods use one claim. Then the first one settles it."""
+        is_alone = not state.population.concerns(waiter)
+        self.is_local = is_alone and all(pool.node_name for pool in state.pools.values())
+        """Whether a change on one node changes nothing on others."""
+        self._played: dict[str, list[Callable[[], object]]] = {}
+        """The changes by node."""
+        self._undone: dict[str, None] = {}
+        self._left_in_step = STEP
         world.count(waiter, "")
+
+    def pause(self) -> Steps[None]:
+        """End the step if it is long enough."""
+        if self._left_in_step <= 0:
+            self._world.undo()
+            yield
+            self._undone, self._left_in_step = dict.fromkeys(self._played), STEP
+            self._world.count(self._waiter, "")
+            self._recall("")
+            if not self.is_local:
+                # Otherwise most of the time would go into repetitions.
+                self._left_in_step += sum(map(len, self._played.values())) // 4
+
+    def _recall(self, node: str | None) -> None:
+        """Make the changes again that a node depends on, or all."""
+        for name in [node] if node is not None and self._undone and self.is_local else list(self._undone):
+            if name in self._undone:
+                del self._undone[name]
+                for change in self._played[name]:
+                    change()
+
+    def _note(self, node: str, change: Callable[[], object]) -> None:
+        self._played.setdefault(node, []).append(change)
+        self._left_in_step -= 1
 
     def leave(self, pods: Iterable[Pod]) -> None:
         for pod in pods:
             self._left.add(pod.key)
             claims = self._state.claims_of(pod)
             ending = (c for c in claims if all(one.key in self._left for one in self._state.live_pods(c)))
-            self._relocation.leave([Mover(pod, tuple(ending))])
+            leave = partial(self._relocation.leave, [Mover(pod, tuple(ending))])
+            self._recall(pod.node_name)
+            leave()
+            self._note(pod.node_name, leave)
 
     def arrive(self, only: Node | None = None) -> Move | None:
         """Place a further new pod, anywhere or on one node."""
+        self._recall(only.name if only is not None else None)
         mover = self._next(only)
         if (attempt := self._attempt(mover)) is None:
             return None
@@ -54,8 +99,13 @@ class Rehearsal:
         else:
             choice = choose(self._state, self._placer.reader, attempt.pod_claims)
             winner = node_choice.best_fitting(attempt, choice)
-        self.arrived += winner is not None
-        return self._relocation.arrive(mover, attempt, winner) if winner is not None else None
+        if winner is None:
+            return None
+        self.arrived += 1
+        move = self._relocation.arrive(mover, attempt, winner)
+        holds = {claim.meta.uid: self._state.ledger.holds_of(claim.meta.uid) for claim in mover.claims}
+        self._note(move.node, partial(_put, self._world, attempt.pod, move.node, holds))
+        return move
 
     def may_use(self, nodes: Iterable[str]) -> list[Node]:
         """The nodes that new pods could use if they were empty."""
@@ -63,11 +113,17 @@ class Rehearsal:
         known = filter(None, map(self._state.nodes.get, dict.fromkeys(nodes)))
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
-    def has_room(self, nodes: Iterable[Node], pods: int) -> bool:
+    def has_room(self, nodes: Iterable[Node], pods: int) -> Steps[bool]:
         """Whether so many new pods fit on these nodes, devices aside."""
         for node in nodes:
+            if self.arrived >= pods:
+                break
+            yield from self.pause()
+            self._recall(node.name)
+            self._left_in_step -= 1
             while self.arrived < pods and (attempt := self._attempt(self._next(node))) and attempt.fits(node):
                 self._world.count(attempt.pod, node.name)
+                self._note(node.name, partial(self._world.count, attempt.pod, node.name))
                 self.arrived += 1
         return self.arrived >= pods
 
@@ -105,3 +161,9 @@ class Rehearsal:
         pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
         claims = (self._world.invent(claim, claim.meta.uid + suffix) for claim in self._claims)
         return Mover(pod, tuple(claims))
+
+
+def _put(world: WhatIf, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
+    world.count(pod, node)
+    for uid, held in holds.items():
+        world.hold(uid, held)

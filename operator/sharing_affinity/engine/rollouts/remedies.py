@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.keys import some
+from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.rollouts.clean_devices import CleanDevices
-from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.rollouts.rehearsal import STEP, Rehearsal
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.locks import DeviceId
@@ -42,9 +43,11 @@ class Remedies:
         self._state, self._placer, self._rollout, self._now = state, placer, rollout, now
         self._clean = CleanDevices(state, placer, rollout.waiters[0], now)
 
-    def find(self) -> list[str]:
+    def find(self) -> Steps[list[str]]:
         """Empty if a new pod fits once the ending pods are gone, or if nothing helps."""
-        return self._of_daemon_set() if self._rollout.kind == "DaemonSet" else self._of_replicas()
+        if self._rollout.kind == "DaemonSet":
+            return coarser(self._of_daemon_set(), STEP // 4)
+        return self._of_replicas()
 
     @contextmanager
     def _rehearsal(self) -> Iterator[Rehearsal]:
@@ -55,19 +58,21 @@ class Remedies:
 
     # --- Deployments and StatefulSets ---
 
-    def _of_replicas(self) -> list[str]:
+    def _of_replicas(self) -> Steps[list[str]]:
         rollout, needed = self._rollout, 0
         with self._rehearsal() as rehearsal:
             if rehearsal.arrive():
                 return []
             unplaced, old = rollout.missing, self._in_order(rehearsal)
             for gone, pod in enumerate(old, 1):
+                yield from rehearsal.pause()
                 rehearsal.leave([pod])
                 needed = max(needed, unplaced - (len(old) - gone))
                 # Only this node has more room. At the end, rules between pods may have opened others.
-                node = self._state.nodes.get(pod.node_name) if gone < len(old) else None
+                node = self._state.nodes.get(pod.node_name) if gone < len(old) or rehearsal.is_local else None
                 while unplaced and rehearsal.arrive(node):
                     unplaced = 0 if rehearsal.shares_claim else unplaced - 1
+                    yield from rehearsal.pause()
                 if not unplaced:
                     break
             lacking = 1 if rehearsal.shares_claim else max(needed - (rollout.unavailable or 1), unplaced, 1)
@@ -78,7 +83,9 @@ class Remedies:
             if rollout.unavailable is not None:
                 found.append(f"set maxUnavailable to {max(needed, rollout.unavailable + 1)}")
             found.append("use the strategy Recreate")
-        if (rollout.unavailable is not None or unplaced) and (devices := self._devices_for(lacking)):
+        if (rollout.unavailable is not None or unplaced) and (
+            devices := (yield from self._devices_for(lacking))
+        ):
             found.append(devices)
         return found
 
@@ -104,11 +111,11 @@ class Remedies:
 
         return sorted(old, key=turn)
 
-    def _devices_for(self, pods: int) -> str:
+    def _devices_for(self, pods: int) -> Steps[str]:
         """The clean devices for so many new pods, on nodes like one that they can use. Empty: none helps."""
         models = self._models()
         with self._rehearsal() as rehearsal:
-            has_room = rehearsal.has_room(models, pods)
+            has_room = yield from rehearsal.has_room(models, pods)
         for node in models[:3]:
             if (need := self._clean.of(self._rollout.waiters[0], pods, node)).devices:
                 where = "" if has_room else f" on {need.nodes} new node(s)"
@@ -128,15 +135,18 @@ class Remedies:
 
     # --- DaemonSets ---
 
-    def _of_daemon_set(self) -> list[str]:
+    def _of_daemon_set(self) -> Steps[list[str]]:
         """Each node is a rollout of its own. With a surge, the old pod stays until the new one runs."""
-        rollout, nodes = self._rollout, self._state.nodes
+        rollout, nodes = self._rollout, dict(self._state.nodes)
         old = {pod.node_name: pod for pod in rollout.old}
         waiting = {name for pod in rollout.waiters for name in self._target_of(pod)}
         surges = not waiting.isdisjoint(old)
         stopped: dict[str, int] = {}
         fit_alone = True
         for name in sorted((waiting | old.keys()) & nodes.keys()):
+            yield
+            if name not in self._state.nodes:
+                continue
             with self._rehearsal() as rehearsal:
                 if surges and rehearsal.arrive(nodes[name]):
                     continue

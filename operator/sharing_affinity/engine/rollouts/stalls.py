@@ -16,6 +16,7 @@ from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Controller, Ref, controller_of
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.rollouts.remedies import Remedies, Standstill, ordinal
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -28,7 +29,7 @@ SETTLE: Final = 2.0
 AGAIN: Final = 20.0
 """Seconds until a workload is judged again although its pods are the same. Its strategy may have changed."""
 FOR_EACH_POD: Final = 0.2
-"""Seconds for which a rehearsal stands, for each old pod. It delays decisions, so large ones are rare."""
+"""Seconds for which a rehearsal stands, for each old pod. Large ones cost much, so they are rare."""
 _KINDS: Final = ("Deployment", "StatefulSet", "DaemonSet")
 
 
@@ -41,6 +42,7 @@ class _Observed:
     finding: Finding | None = None
     rehearsed: tuple[Hashable, float] = None, -inf
     """The numbers of the last rehearsal, and until when it stands."""
+    judging: Steps[None] | None = None
 
     @property
     def pause(self) -> float:
@@ -53,6 +55,10 @@ class Stalls:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._objects = state, placer, state.workload_objects
         self._observed: dict[Ref, _Observed] = {}
+
+    @property
+    def busy(self) -> bool:
+        return any(observed.judging is not None for observed in self._observed.values())
 
     def rolling(self, pod: Pod) -> Ref | None:
         """The workload of a pod, if it has pods of several revisions."""
@@ -72,23 +78,28 @@ class Stalls:
 
     def review(self, now: float, more: Callable[[], bool]) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
-        due = (entry for entry in self._observed.items() if entry[1].look_at <= now)
+        due = (entry for entry in self._observed.items() if entry[1].look_at <= now or entry[1].judging)
         for workload, observed in sorted(due, key=lambda entry: entry[1].look_at):
             if not more():
                 return
             before, observed.look_at = observed.finding, now + SETTLE
+            steps, observed.judging = observed.judging, None
             waiters = [pod for pod in self._objects.pods_of(workload) if self._waits(pod)]
             if not (waiters and self._objects.has_revisions(workload)):
                 observed.finding = None
                 del self._observed[workload]
             elif (pods := self._pods_of(workload)) != observed.pods:
                 self._observed[workload] = observed = _Observed(pods, now, observed.look_at)
-            elif now >= observed.judged_at + observed.pause:
-                self._judge_again(workload, observed, now)
+            elif steps or now >= observed.judged_at + observed.pause:
+                steps = steps or self._judge_again(workload, observed, now)
+                for _ in steps:
+                    if not more():
+                        observed.judging = steps
+                        break
             for pod in waiters if observed.finding != before else ():
                 self._state.pending.put(pod)
 
-    def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> None:
+    def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
         since = max(observed.changed_at, observed.judged_at + SETTLE)
         try:
             if (rollout := self._standstill(workload, since)) is None:
@@ -96,7 +107,7 @@ class Stalls:
             else:
                 numbers, (rehearsed, until) = (rollout.missing, rollout.unavailable), observed.rehearsed
                 if numbers != rehearsed or now >= until:
-                    observed.finding = self._finding(workload, rollout, now)
+                    observed.finding = yield from self._finding(workload, rollout, now)
                     observed.rehearsed = numbers, now + FOR_EACH_POD * len(rollout.old)
             observed.judged_at = now
         except NotReady:
@@ -113,11 +124,11 @@ class Stalls:
     def judge(self, workload: Ref, now: float) -> Finding | None:
         """Why a rollout cannot finish, in the present state. Raises `NotReady`."""
         rollout = self._standstill(workload, -inf)
-        return self._finding(workload, rollout, now) if rollout is not None else None
+        return at_once(self._finding(workload, rollout, now)) if rollout is not None else None
 
-    def _finding(self, workload: Ref, rollout: Standstill, now: float) -> Finding | None:
+    def _finding(self, workload: Ref, rollout: Standstill, now: float) -> Steps[Finding | None]:
         with suppress(Abort, NodeError):
-            if remedies := Remedies(self._state, self._placer, rollout, now).find():
+            if remedies := (yield from Remedies(self._state, self._placer, rollout, now).find()):
                 if rollout.paused:
                     return Cause.PAUSED_ROLLOUT(name=workload.name)
                 return Cause.STALLED(kind=workload.kind, name=workload.name, remedies=", or ".join(remedies))

@@ -31,6 +31,9 @@ class WhatIf:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.undo()
+
+    def undo(self) -> None:
         while self._undo:
             self._undo.pop()()
 

@@ -1,0 +1,67 @@
+"""A large rollout is rehearsed in short steps, which leave the state as it was."""
+
+import pytest
+from harness.rollout_dumps import rolling
+from harness.rollouts import Rolling, nodes
+
+from sharing_affinity.engine.rollouts import rehearsal
+from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
+
+WAITER = ("default", "web-new")
+SPREAD = {"maxSkew": 9, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
+
+
+def full(count, **spec):
+    names = [f"n{number}" for number in range(count)]
+    world = Rolling(*nodes(*names))
+    world.declare("Deployment", replicas=4 * count, strategy=rolling(1, 0))
+    world.fill("a", **dict.fromkeys(names, 4))
+    assert not world.replica("web-new", "b", **spec)
+    world.now += 3
+    return world
+
+
+def one_step(world):
+    world.engine.plan(world.now, iter((True, False, False)).__next__)
+
+
+def test_each_step_plays_few_pods(monkeypatch):
+    world, arrivals, arrive = full(30), [], Rehearsal.arrive
+    monkeypatch.setattr(Rehearsal, "arrive", lambda *given: arrivals.append(1) or arrive(*given))
+    one_step(world)
+    assert world.engine.expects_plans()
+    while world.engine.expects_plans():
+        assert len(arrivals) <= rehearsal.STEP + 2
+        arrivals.clear()
+        one_step(world)
+    world.run()
+    assert world.answers["web-new"].stall.advice.startswith("set maxUnavailable to 91,")
+
+
+@pytest.mark.parametrize("spec", [{}, {"topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}])
+def test_pauses_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
+    world = full(4, **spec)
+    whole, before = world.engine.explain(WAITER, world.now).stall, world.engine.fingerprint()
+    monkeypatch.setattr(rehearsal, "STEP", 1)
+    one_step(world)
+    assert world.engine.expects_plans()
+    while world.engine.expects_plans():
+        assert world.engine.fingerprint() == before
+        one_step(world)
+    world.run()
+    assert world.answers["web-new"].stall == whole is not None
+
+
+@pytest.mark.parametrize("steps", [1, 7, 20])
+@pytest.mark.parametrize("gone", ["node", "pod"])
+def test_objects_may_go_between_two_steps(monkeypatch, steps, gone):
+    world = full(3)
+    monkeypatch.setattr(rehearsal, "STEP", 1)
+    for _ in range(steps):
+        one_step(world)
+    if gone == "node":
+        world.gone("Node", "n0")
+    else:
+        world.release("web-0")
+    world.wait(30)
+    assert world.engine.fingerprint() == world.restarted().engine.fingerprint()
