@@ -206,6 +206,24 @@ spec:
             description: Raise the CPU request of the process.
             runbook: docs/troubleshooting.md#sharingaffinityloopheld
             runbook_url: docs/troubleshooting.md#sharingaffinityloopheld
+        - alert: SharingAffinityDecisionsLate
+          expr: sharing_affinity_oldest_undecided_pod_seconds > 30
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: 'A pod has waited {{ $value | humanizeDuration }} for a decision of {{ $labels.instance }}'
+            description: Raise the CPU request of the operator.
+            runbook: docs/troubleshooting.md#sharingaffinitydecisionslate
+            runbook_url: docs/troubleshooting.md#sharingaffinitydecisionslate
+        - alert: SharingAffinityLongTurns
+          expr: sharing_affinity_longest_turn_seconds > 5
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: 'One turn of {{ $labels.instance }} took {{ $value | humanizeDuration }}'
+            description: New pods wait for the end of a turn. Raise the CPU request of the operator.
+            runbook: docs/troubleshooting.md#sharingaffinitylongturns
+            runbook_url: docs/troubleshooting.md#sharingaffinitylongturns
         - alert: SharingAffinityCertificateExpires
           expr: sharing_affinity_webhook_certificate_expiry_timestamp_seconds - time() < 7 * 86400
           for: 1h

@@ -26,6 +26,7 @@ from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, Kind
 from sharing_affinity.runtime.process.pacing import backoff
 from sharing_affinity.runtime.process.revisions import Revisions
+from sharing_affinity.runtime.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected
 
@@ -59,10 +60,13 @@ class Fences:
         *,
         blind: Callable[[], list[str]] = list,
         revisions: Revisions | None = None,
+        spare_time: SpareTime | None = None,
     ) -> None:
         self._client, self._ask, self._leading, self.rules = client, ask, leading, rules
         self._now = now
-        self.others = OthersAffected(client, ask, now, leading, metrics, blind=blind, revisions=revisions)
+        self.others = OthersAffected(
+            client, ask, now, leading, metrics, blind=blind, revisions=revisions, spare_time=spare_time
+        )
 
     async def keep(self, name: str) -> None:
         """Return when the fence stands, or the object of this name is not there or cannot be used."""

@@ -194,6 +194,7 @@ class DriverHandlers(Handlers):
                 self._replica.metrics,
                 blind=controller.blind,
                 revisions=controller.revisions,
+                spare_time=controller.spare_time,
             )
             others = asyncio.create_task(fences.others.run())
             try:
@@ -202,7 +203,7 @@ class DriverHandlers(Handlers):
                 others.cancel()
 
     async def _ask(self, question: Callable[[Engine], Any]) -> Any:
-        asked = asyncio.run_coroutine_threadsafe(self._replica.controller.ask(question), self._loop)
+        asked = asyncio.run_coroutine_threadsafe(self._replica.controller.ask_later(question), self._loop)
         return await asyncio.wrap_future(asked)
 
 

@@ -98,12 +98,13 @@ class Loops:
         )
         self.others = OthersAffected(
             client,
-            tested.ask,
+            tested.ask_later,
             tested.now,
             self._leads,
             self.metrics,
             blind=tested.blind,
             revisions=tested.revisions,
+            spare_time=tested.spare_time,
         )
 
     def _leads(self):
@@ -126,7 +127,7 @@ class Loops:
             rules_served=lambda: True,
             failing=self.metrics.failing_drivers.set,
             wall=self._wall,
-            **asking,
+            **asking | {"ask": tested.ask_later},
         )
         return [
             tested.run(),

@@ -117,6 +117,14 @@ SharingAffinityLoopHeld fires after 30m
     sharing_affinity_loop_lag_seconds 3x60
 SharingAffinityLoopHeld is silent after 30m
     sharing_affinity_loop_lag_seconds 0.02x60
+SharingAffinityDecisionsLate fires after 5m
+    sharing_affinity_oldest_undecided_pod_seconds 0+60x60
+SharingAffinityDecisionsLate is silent after 30m
+    sharing_affinity_oldest_undecided_pod_seconds 2x60
+SharingAffinityLongTurns fires after 30m
+    sharing_affinity_longest_turn_seconds 8x60
+SharingAffinityLongTurns is silent after 15m: only the start had a long turn
+    sharing_affinity_longest_turn_seconds 8x2 0.05x60
 SharingAffinityCertificateExpires fires after 2h
     sharing_affinity_webhook_certificate_expiry_timestamp_seconds 500000x200
 SharingAffinityCertificateExpires is silent after 2h

@@ -2388,7 +2388,7 @@ data:
           "gridPos": {
             "x": 0,
             "y": 57,
-            "w": 8,
+            "w": 6,
             "h": 8
           },
           "datasource": {
@@ -2457,9 +2457,9 @@ data:
           "title": "Event loop blocked",
           "description": "Longest time that an operator was blocked. Above 1 s, it needs more CPU.",
           "gridPos": {
-            "x": 8,
+            "x": 6,
             "y": 57,
-            "w": 8,
+            "w": 6,
             "h": 8
           },
           "datasource": {
@@ -2503,14 +2503,74 @@ data:
           }
         },
         {
+          "id": 43,
+          "type": "timeseries",
+          "title": "Wait for decisions",
+          "description": "Longest wait of a pod for its decision, and longest turn of the engine. Above a few seconds, the operator needs more CPU.",
+          "gridPos": {
+            "x": 12,
+            "y": 57,
+            "w": 6,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(sharing_affinity_oldest_undecided_pod_seconds)",
+              "legendFormat": "oldest undecided pod",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            },
+            {
+              "refId": "B",
+              "expr": "max(sharing_affinity_longest_turn_seconds)",
+              "legendFormat": "longest turn",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "custom": {
+                "fillOpacity": 0,
+                "lineWidth": 1,
+                "showPoints": "never"
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
           "id": 21,
           "type": "timeseries",
           "title": "Memory",
           "description": "Resident memory of operators and webhooks.",
           "gridPos": {
-            "x": 16,
+            "x": 18,
             "y": 57,
-            "w": 8,
+            "w": 6,
             "h": 8
           },
           "datasource": {
@@ -3439,6 +3499,26 @@ spec:
         runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinityloopheld" | quote }}
         summary: '{{ "{{" }} $labels.instance }} was blocked for {{ "{{" }} $value | humanizeDuration }}'
       expr: max_over_time(sharing_affinity_loop_lag_seconds[5m]) > 1
+      for: 15m
+      labels:
+        severity: warning
+    - alert: SharingAffinityDecisionsLate
+      annotations:
+        description: Raise the CPU request of the operator.
+        runbook: docs/troubleshooting.md#sharingaffinitydecisionslate
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitydecisionslate" | quote }}
+        summary: A pod has waited {{ "{{" }} $value | humanizeDuration }} for a decision of {{ "{{" }} $labels.instance }}
+      expr: sharing_affinity_oldest_undecided_pod_seconds > 30
+      for: 2m
+      labels:
+        severity: warning
+    - alert: SharingAffinityLongTurns
+      annotations:
+        description: New pods wait for the end of a turn. Raise the CPU request of the operator.
+        runbook: docs/troubleshooting.md#sharingaffinitylongturns
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitylongturns" | quote }}
+        summary: One turn of {{ "{{" }} $labels.instance }} took {{ "{{" }} $value | humanizeDuration }}
+      expr: sharing_affinity_longest_turn_seconds > 5
       for: 15m
       labels:
         severity: warning

@@ -13,11 +13,13 @@ import asyncio
 import marshal
 import zlib
 from collections.abc import Iterable, Iterator
-from typing import Any
+from itertools import chain
+from typing import Any, Final
 
 import structlog
 
 from sharing_affinity.engine import Engine
+from sharing_affinity.engine.audit import misplaced_steps
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
@@ -25,6 +27,9 @@ from sharing_affinity.runtime.kube.kinds import CLAIMS
 from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.kube.snapshot import pages
 from sharing_affinity.runtime.reporting.metrics import Metrics
+
+STEP: Final = 50
+"""Claims to compare in one step. To parse one of real size takes 0.2 ms."""
 
 log = structlog.get_logger("audit")
 
@@ -99,7 +104,8 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
 
     differences = await compare(controller, items, str(version))
     if not controller.blind():
-        controller.tell(await controller.ask(Engine.misplaced))
+        steps = misplaced_steps(await controller.ask_later(Engine.inventory))
+        controller.tell(chain.from_iterable(await controller.in_steps(steps)))
     await controller.show_all()
     if differences:
         await claims.relist()
@@ -110,12 +116,9 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
 async def compare(controller: Controller, items: Iterable[dict[str, Any]], version: str) -> tuple[str, ...]:
     """Compare the engine with a list of claims, one step at a time between the turns of the controller."""
     steps: Iterator[tuple[str, ...]] = await controller.ask(
-        lambda engine: engine.audit_steps(_typed(items), version)
+        lambda engine: engine.audit_steps(_typed(items), version, STEP)
     )
-    differences: list[str] = []
-    while (found := await controller.ask(lambda _: next(steps, None))) is not None:
-        differences += found
-    return tuple(differences)
+    return tuple(chain.from_iterable(await controller.in_steps(steps)))
 
 
 def _typed(items: Iterable[dict[str, Any]]) -> Iterator[dict[str, Any]]:

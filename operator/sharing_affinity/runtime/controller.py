@@ -8,6 +8,9 @@ The engine runs in a thread of its own, and only this thread uses it. Each turn 
 3. Carry out the result: :mod:`claim_writes` writes placements, :mod:`reporting` updates Events, conditions
    and views.
 
+Reports and planners come after the decisions of a turn, and only in their share of the time
+(:mod:`spare_time`). Their tasks use `Controller.ask_later`.
+
 The loop never waits for the API server. Loop and engine exchange values only.
 
 The engine decides only while `Controller.obstacles` is empty: this replica is the leader and has taken over
@@ -45,10 +48,12 @@ from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
 from sharing_affinity.runtime.plan_turns import PlanTurns
 from sharing_affinity.runtime.process.clock import Budget
 from sharing_affinity.runtime.process.revisions import Revisions, Topic
+from sharing_affinity.runtime.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Reporting, Shown, Views, Wanted
+from sharing_affinity.runtime.reporting.waits import Delays
 from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
 from sharing_affinity.runtime.writes.lost_writes import LostWrites
 from sharing_affinity.runtime.writes.writer import Writer
@@ -83,6 +88,7 @@ class _Changes:
 class _Question:
     question: Callable[[Engine], Any]
     answer: asyncio.Future[Any]
+    can_wait: bool = False
 
 
 _Item = _Changes | _Question
@@ -94,6 +100,7 @@ class _Orders:
 
     evaluate: bool
     decide: bool
+    report: bool
     shown: Wanted | None
 
 
@@ -119,6 +126,8 @@ class _Result:
     remaining: int = 0
     next_at: float = float("inf")
     shown: Shown | None = None
+    postponed: bool = False
+    """Whether reports or planners wait for their share of the time."""
 
 
 class Controller:
@@ -165,6 +174,13 @@ class Controller:
         self._releases, self._follow_ups = Budget(clock), Budget(clock)
         """When to search for each. Only the engine's thread uses them."""
         self._plan_turns = PlanTurns(clock)
+        self.spare_time = SpareTime(clock)
+        self._later: deque[_Question] = deque()
+        """The questions that wait for spare time. Only the engine's thread uses them."""
+        self._postponed = False
+        self._delays = Delays(clock)
+        metrics.undecided_age.set_function(self._delays.oldest)
+        metrics.longest_turn.set_function(self._delays.longest_turn)
         self.wants_workloads = asyncio.Event()
         """Set while the engine waits for controllers or templates to be read."""
         self.wants_costs = asyncio.Event()
@@ -204,8 +220,22 @@ class Controller:
     async def ask(self, question: Callable[[Engine], T]) -> T:
         """Call ``question`` with the engine in its thread, and return the answer. The function has to be
         fast."""
+        return await self._ask(question, can_wait=False)
+
+    async def ask_later(self, question: Callable[[Engine], T]) -> T:
+        """As `ask`, for reports and planners. Decisions and later changes may come first, but no new list."""
+        return await self._ask(question, can_wait=True)
+
+    async def in_steps(self, steps: Iterator[T]) -> list[T]:
+        """Take the steps of a report in the engine's thread, in spare time. Returns what they yield."""
+        found: list[T] = []
+        while step := await self.ask_later(lambda _: list(islice(steps, 1))):
+            found += step
+        return found
+
+    async def _ask(self, question: Callable[[Engine], T], *, can_wait: bool) -> T:
         answer: asyncio.Future[T] = asyncio.get_running_loop().create_future()
-        await self._inbox.put(_Question(question, answer))
+        await self._inbox.put(_Question(question, answer, can_wait))
         return await answer
 
     def tell(self, notices: Iterable[Notice]) -> None:
@@ -266,7 +296,7 @@ class Controller:
 
     async def show_all(self) -> None:
         """Restore views that were deleted, if this replica is the leader."""
-        pools = await self.ask(Engine.affinity_pools)
+        pools = await self.ask_later(Engine.affinity_pools)
         if self._leads():
             self.reporting.show_all(pools)
 
@@ -314,19 +344,21 @@ class Controller:
             self._role = role
             self.revisions.note([Topic.ROLE])
         held = self._clock() - started
-        result = await asyncio.get_running_loop().run_in_executor(self._thread, self._work, items, orders)
+        with self._delays.turn():
+            result = await asyncio.get_running_loop().run_in_executor(self._thread, self._work, items, orders)
         started = self._clock()
         self._carry_out(result)
         self._metrics.loop_lag.set(max(held, self._clock() - started))
 
     def _orders(self) -> _Orders:
         may_decide = self._may_decide()
-        busy = bool(self.writes.busy)
+        busy, report = bool(self.writes.busy), not self.spare_time.rest()
         return _Orders(
             # In the middle of a list, the state mixes old and new objects.
             evaluate=not self._listing,
             decide=may_decide,
-            shown=self.reporting.due(busy=busy) if may_decide else None,
+            report=report,
+            shown=self.reporting.due(busy=busy) if may_decide and report else None,
         )
 
     def _may_decide(self) -> bool:
@@ -335,11 +367,12 @@ class Controller:
     async def _collect(self) -> None:
         """Take all items from the inbox. Wait for one if there is nothing else to do."""
         if not self._items and self._inbox.empty():
-            pause = 1.0
+            rest = self.spare_time.rest()
+            pause = min(1.0, rest) if self._postponed else 1.0
             if self._remaining and not self._listing:
                 pause = 0.0
             elif self._may_decide():
-                pause = min(pause, self._next_at - self._wall(), self.reporting.rests())
+                pause = min(pause, self._next_at - self._wall(), max(rest, self.reporting.rests()))
             if pause > 0:
                 try:
                     # On Python 3.11, wait_for can swallow a cancellation if an item arrives at the same time.
@@ -362,7 +395,11 @@ class Controller:
         until = self._clock() + SLICE
         for item in items:
             if isinstance(item, _Changes):
+                if self._later and ListBegun() in item.changes:
+                    self._answer_later(result, float("inf"))  # they were asked about a consistent state
                 self._apply(item)
+            elif item.can_wait:
+                self._later.append(item)
             else:
                 result.answers.append((item.answer, *_answer(item.question, engine)))
             result.handled += 1
@@ -375,7 +412,7 @@ class Controller:
             while result.remaining and self._clock() < until:
                 result.remaining = engine.extract(1)
             result.evaluations = engine.extractions.evaluations - before
-        if orders.decide and result.handled == len(items):
+        if decides := orders.decide and result.handled == len(items):
             # A large selector may take half a second. Decisions get as much time as evaluations.
             until = self._clock() + max(SLICE, self._clock() - began)
             result.decided = engine.work(
@@ -385,22 +422,43 @@ class Controller:
                 result.releases = self._releases.spend(now, engine.releases)
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
-            result.review = self._plan_turns.take(engine, now)
+        if orders.report:
+            self._report(result, orders.shown, now if decides else None)
+        if decides:
             result.remaining = engine.extract(0)
+        self._delays.follow(engine, result.decided, deciding=orders.decide)
+        is_due = orders.decide and engine.next_at() <= now
+        self.spare_time.behind = is_due or result.handled < len(items) or bool(result.remaining)
+        result.postponed = bool(self._later) or not orders.report
         wanted = engine.workloads.objects.wanted
         if not orders.decide:
             wanted.clear()  # nobody reads them
         result.wants_workloads = bool(wanted)
         result.wants_costs = orders.decide and bool(engine.workloads.objects.lacking_costs)
         result.wants_templates = bool(engine.workloads.objects.template_users)
-        if orders.shown is not None:
-            result.shown = orders.shown.look_up(engine, self._clock() + SLICE)
         result.changes, result.notices = engine.settle(), engine.notices()
         result.withdrawn = engine.withdrawn()
-        result.next_at = min(engine.next_at(), self._plan_turns.next_at)
+        result.next_at = min(engine.next_at(), self._plan_turns.next_at if orders.report else float("inf"))
         if engine.expects_follow_ups():
             result.next_at = min(result.next_at, self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS))
         return result
+
+    def _report(self, result: _Result, shown: Wanted | None, plan_at: float | None) -> None:
+        """Give a slice each to the plans of pods, the questions that can wait, and the views."""
+        began = self._clock()
+        if plan_at is not None:
+            result.review = self._plan_turns.take(self._engine, plan_at)
+        self._answer_later(result, self._clock() + SLICE)
+        if shown is not None:
+            result.shown = shown.look_up(self._engine, self._clock() + SLICE)
+        self.spare_time.charge(began)
+
+    def _answer_later(self, result: _Result, until: float) -> None:
+        while self._later:
+            item = self._later.popleft()
+            result.answers.append((item.answer, *_answer(item.question, self._engine)))
+            if self._clock() >= until:
+                break
 
     def _apply(self, item: _Changes) -> None:
         now = self._wall()
@@ -429,7 +487,7 @@ class Controller:
                 answer.set_exception(error)
             else:
                 answer.set_result(value)
-        self._remaining, self._next_at = result.remaining, result.next_at
+        self._remaining, self._next_at, self._postponed = result.remaining, result.next_at, result.postponed
         (self.wants_workloads.set if result.wants_workloads else self.wants_workloads.clear)()
         (self.wants_costs.set if result.wants_costs else self.wants_costs.clear)()
         self._metrics.extractor_evaluations.inc(result.evaluations)

@@ -34,7 +34,7 @@ async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
             metrics.mixed_devices.set(0)
         # While claims are listed again, the engine has former and present holders side by side.
         elif not controller.blind():
-            found, now = await controller.ask(Engine.mixed_devices), controller.now()
+            found, now = await controller.ask_later(Engine.mixed_devices), controller.now()
             metrics.mixed_devices.set(len(found))
             told = {notice: at for notice, at in told.items() if now - at < REPEAT}
             new = {notice: now for device in found for notice in device.notices if notice not in told}

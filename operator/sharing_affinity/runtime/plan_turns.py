@@ -1,4 +1,4 @@
-"""Gives the preemption of locks its share of the engine's thread. Decisions keep most of the time."""
+"""Gives the preemption of locks its part of the spare time (:mod:`spare_time`)."""
 
 from __future__ import annotations
 

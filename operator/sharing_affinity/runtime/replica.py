@@ -309,7 +309,7 @@ class Replica:
         drivers = DriverConditions(
             self.client,
             pacer=self._views_pacer,
-            ask=self.controller.ask,
+            ask=self.controller.ask_later,
             blind=self.controller.blind,
             leading=lambda: self.elector.leading,
             rules_served=self.rules_fence,

@@ -148,6 +148,12 @@ class Metrics:
         self.loop_lag = self._gauge(
             "loop_lag_seconds", "Longest time that the event loop was blocked in its last round."
         )
+        self.undecided_age = self._gauge(
+            "oldest_undecided_pod_seconds", "Longest time that a pod has now been waiting for its decision."
+        )
+        self.longest_turn = self._gauge(
+            "longest_turn_seconds", "Longest turn of the engine in the last one to two minutes."
+        )
         self.events_dropped = self._counter(
             "events_dropped", "Events that were not written because there were too many."
         )

@@ -2,7 +2,7 @@
 
 The condition is first written before the devices are fenced. A replay walks all pods and claims, so it runs
 in a thread, has a time limit, and is repeated only as often as its duration allows. It waits for the lists,
-and is left out if nothing that it reads has changed.
+and is left out if nothing that it reads has changed. Unless a fence waits for it, it runs in spare time.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES
 from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
+from sharing_affinity.runtime.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting.driver_conditions import INTERVAL
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times, make_condition
@@ -34,7 +35,7 @@ Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
 
 FIELD_MANAGER: Final = "sharing-affinity-fence"
 LIMIT: Final = 30.0
-"""Maximum seconds of a replay. Expensive claims must not delay a fence for ever."""
+"""Maximum seconds of a replay, without its rests. Expensive claims must not delay a fence for ever."""
 PAUSE: Final = 20.0
 SHARE: Final = 0.01
 """Minimum seconds between two replays for an unchanged object, and their maximum share of the time."""
@@ -75,8 +76,8 @@ def _versions(raws: Iterable[Mapping[str, Any]]) -> int:
 
 
 class OthersAffected:
-    """``ask``, ``now``, ``blind`` and ``revisions`` are the controller's. ``leading`` is asked before each
-    write and in a replay."""
+    """``ask``, ``now``, ``blind``, ``revisions`` and ``spare_time`` are the controller's. ``leading`` is
+    asked before each write and in a replay."""
 
     def __init__(
         self,
@@ -88,9 +89,11 @@ class OthersAffected:
         *,
         blind: Callable[[], list[str]] = list,
         revisions: Revisions | None = None,
+        spare_time: SpareTime | None = None,
     ) -> None:
         self._client, self._ask, self._now, self._leading = client, ask, now, leading
         self._metrics, self._blind, self._revisions = metrics, blind, revisions
+        self._spare_time = spare_time
         self._due: dict[tuple[str, int], float] = {}
         """When to replay again, by UID and generation."""
         self._last: dict[tuple[str, int], _Replayed] = {}
@@ -113,7 +116,7 @@ class OthersAffected:
                 if self._due.get(key, 0.0) <= self._now():
                     self._due[key] = self._now() + PAUSE
                     try:
-                        await self.show(name, *key)
+                        await self.show(name, *key, spare_time=self._spare_time)
                     except (ApiError, NoAnswerError) as error:
                         log.debug("condition not written", driver=name, problem=str(error))
 
@@ -123,13 +126,19 @@ class OthersAffected:
     def _has_changed(self, seen: int) -> bool:
         return self._revisions is None or self._revisions.changed(seen, _TOPICS)
 
-    async def _replay(self, name: str, key: tuple[str, int], until: float) -> tuple[Outlook, float]:
+    async def _replay(
+        self, name: str, key: tuple[str, int], until: float, spare_time: SpareTime | None
+    ) -> tuple[Outlook, float]:
         """Returns the outlook, and the seconds that its replay took. Raises `ApiError`, `NoAnswerError`."""
         started, seen = self._now(), self._latest()
         templates = await snapshot.read(self._client, [TEMPLATES])
+        take_break: Callable[[], float] = float
+        rested = 0.0
 
         def more() -> bool:
-            return self._now() < until and self._leading()
+            nonlocal rested
+            rested = take_break()
+            return self._now() - rested < until and self._leading()
 
         try:
             inventory = await self._ask(Engine.inventory)
@@ -138,27 +147,29 @@ class OthersAffected:
             versions, last = _versions([*templates, *controllers.found.values()]), self._last.get(key)
             if last is not None and last.versions == versions and not self._has_changed(last.seen):
                 return last.outlook, last.seconds
+            if spare_time is not None:
+                take_break = spare_time.breaks()
             outlook = await asyncio.to_thread(
                 replay, inventory, parse_templates(templates), {name}, more, controllers=controllers
             )
             if outlook.complete:
-                self._last[key] = _Replayed(seen, versions, outlook, self._now() - started)
+                self._last[key] = _Replayed(seen, versions, outlook, self._now() - rested - started)
         except Exception:
             # The fence must not depend on this advice.
             log.exception("replay failed", driver=name)
             if self._metrics is not None:
                 self._metrics.count_errors(Planner.ADOPTION)
             outlook = Outlook(complete=False)
-        return outlook, self._now() - started
+        return outlook, self._now() - rested - started
 
-    async def show(self, name: str, uid: str, generation: int) -> str:
+    async def show(self, name: str, uid: str, generation: int, spare_time: SpareTime | None = None) -> str:
         """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
         until = self._now() + LIMIT
         while self._blind() and self._leading() and self._now() < until:  # noqa: ASYNC110 - another thread's
             await asyncio.sleep(INTERVAL / 10)
         outlook, seconds = Outlook(complete=False), 0.0
         if not self._blind():
-            outlook, seconds = await self._replay(name, (uid, generation), until)
+            outlook, seconds = await self._replay(name, (uid, generation), until, spare_time)
         self._due[uid, generation] = self._now() + max(PAUSE, seconds / SHARE)
         wanted = {**condition(outlook), "observedGeneration": generation}
         stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", name))

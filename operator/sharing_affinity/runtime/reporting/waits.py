@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from math import inf
 from typing import Any, Final
 
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine import Engine, PodKey
+from sharing_affinity.engine import Decided, Engine, Placed, PodKey, Reason
 from sharing_affinity.engine.reports.waiting import Waiting
 from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods
 
 SLICE: Final = 0.005
 """Seconds of counting for each update of the metrics."""
+LOOK: Final = 1.0
+"""Seconds between two looks at the undecided pods."""
+WINDOW: Final = 60.0
+"""Minimum seconds for which a long turn is shown, so that a scrape sees it."""
 
 
 class WaitingCount:
@@ -34,6 +40,44 @@ class WaitingCount:
                 return None
         self._steps = None
         return self._pods
+
+
+class Delays:
+    """Measures whether the engine keeps up. Any thread may read the figures, which grow during a stall."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._undecided: dict[PodKey, float] = {}
+        """Since when each pod is known to wait. Its creationTimestamp would count gates and refusals too."""
+        self._looked_at = self._oldest = self._began = inf
+        self._turns: dict[float, float] = {}
+        """The longest turn by window."""
+
+    def follow(self, engine: Engine, decided: Iterable[Decided], *, deciding: bool) -> None:
+        """Note the result of a turn, in the engine's thread."""
+        for one in decided if self._undecided else ():
+            if isinstance(one.decision, Placed) or one.decision.reason is not Reason.EXTRACTION_PENDING:
+                for pod in one.pods:
+                    self._undecided.pop(pod, None)
+        if not (now := self._clock()) - LOOK < self._looked_at <= now:
+            pods = engine.undecided() if deciding else ()
+            self._undecided = {pod: self._undecided.get(pod, now) for pod in pods}
+            self._looked_at, self._oldest = now, min(self._undecided.values(), default=inf)
+
+    def oldest(self) -> float:
+        return max(0.0, self._clock() - self._oldest)
+
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        self._began = self._clock()
+        yield
+        now = self._clock()
+        window, known = now // WINDOW, self._turns
+        longest = max(known.get(window, 0.0), now - self._began)
+        self._turns, self._began = {window - 1: known.get(window - 1, 0.0), window: longest}, inf
+
+    def longest_turn(self) -> float:
+        return max(0.0, self._clock() - self._began, *self._turns.values())
 
 
 class Waits:

@@ -23,7 +23,7 @@ from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 SLICE: Final = 0.010
-"""Seconds of planning in one turn of the engine. The pause after it is as long."""
+"""Seconds of planning in one turn of the engine."""
 EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
 RARELY: Final = (IDLE_REFRESH, 100)
@@ -103,15 +103,16 @@ class Planning:
         """Return a plan and the seconds that the engine needed for it."""
         leads = not self._controller.obstacles()
         resting = frozenset[str]().union(*self.resting.values()) if leads else frozenset[str]()
-        steps = await self._controller.ask(lambda engine: engine.scale_up(self._controller.now(), resting))
+        steps = await self._controller.ask_later(
+            lambda engine: engine.scale_up(self._controller.now(), resting)
+        )
         spent = 0.0
         while True:
-            plan, seconds = await self._controller.ask(partial(_slice, steps, self._controller.now))
+            plan, seconds = await self._controller.ask_later(partial(_slice, steps, self._controller.now))
             spent += seconds
             leads = leads and not self._controller.obstacles()
             if plan is not None or self._controller.blind():
                 return plan if leads else None, spent
-            await asyncio.sleep(seconds)
 
 
 def _slice(

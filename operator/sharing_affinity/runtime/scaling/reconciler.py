@@ -99,7 +99,9 @@ class NodeGroups:
             if around.controller.obstacles():
                 continue
             try:
-                pods = await around.controller.ask(lambda e: e.orphans(around.writes.placeholders.namespace))
+                pods = await around.controller.ask_later(
+                    lambda e: e.orphans(around.writes.placeholders.namespace)
+                )
                 before, seen = seen, {pod.meta.uid for pod in pods}
                 await around.writes.delete_orphans([pod for pod in pods if pod.meta.uid in before])
                 if not pods:
@@ -130,7 +132,7 @@ class NodeGroups:
             if around.controller.obstacles():
                 continue
             try:
-                fleet, seconds = await around.controller.ask(look)
+                fleet, seconds = await around.controller.ask_later(look)
                 if fleet is None or fleet.group.meta.uid != uid or fleet.group.meta.deleting:
                     if group is not None or now() > give_up:
                         around.metrics.forget_node_group(name)
