@@ -419,9 +419,28 @@ def _affinity(part: Reader) -> _Affinity:
 _with_labels: Final = once(_affinity)
 
 
+def _usual_conditions(conditions: object) -> tuple[bool, bool] | None:
+    """Whether a pod is scheduled and ready, if it has only the true conditions of a running pod."""
+    if type(conditions) is not list or not conditions:
+        return None
+    kinds = []
+    for one in conditions:
+        if type(one) is not dict or one.get("status") != "True" or "reason" in one:
+            return None
+        if (kind := one.get("type")) not in _USUAL:
+            return None
+        kinds.append(kind)
+    return "PodScheduled" in kinds, "Ready" in kinds
+
+
+_USUAL: Final = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+
+
 def _conditions(
     status: Reader,
 ) -> tuple[bool, Refusal | None, StoredPlan | None, bool, bool, bool, list[object]]:
+    if (usual := _usual_conditions(status.data.get("conditions"))) is not None:
+        return usual[0], None, None, False, usual[1], False, []
     scheduled, refusal, plan, told, evicted = False, None, None, False, False
     ready = not status.data.get("conditions")
     resizes: list[object] = []

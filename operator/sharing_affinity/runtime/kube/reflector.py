@@ -106,10 +106,10 @@ class Known:
         changes: list[Change] = []
         for raw in items:
             meta = raw["metadata"]
-            key = _key(meta)
-            self._compare(key, meta["uid"], _version(meta["resourceVersion"]))
+            key, version = _key(meta), _version(meta["resourceVersion"])
+            self._compare(key, meta["uid"], version)
             self._unlisted.discard(key)
-            changes.extend(self._upsert(raw))
+            changes += self._upsert(raw, key, version)
         return changes
 
     def end(self, resource_version: str) -> list[Change]:
@@ -153,7 +153,7 @@ class Known:
                 del self._objects[key]
                 changes.append(Removal(self._kind.kind, *key, meta["uid"]))
         elif event["type"] != "BOOKMARK":
-            changes = self._upsert(raw)
+            changes = self._upsert(raw, _key(meta), version)
         self.resource_version = max(self.resource_version, version)
         return changes
 
@@ -163,11 +163,9 @@ class Known:
         self.begin()
         return self.end("0")
 
-    def _upsert(self, raw: dict[str, Any]) -> list[Change]:
+    def _upsert(self, raw: dict[str, Any], key: tuple[str, str], version: int) -> list[Change]:
         meta = raw["metadata"]
-        key = _key(meta)
-        uid, version = meta["uid"], _version(meta["resourceVersion"])
-        known = self._objects.get(key)
+        uid, known = meta["uid"], self._objects.get(key)
         changes: list[Change] = []
         if known is not None:
             if known[0] == uid:
