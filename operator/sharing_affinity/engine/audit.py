@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Claim, Node, Pod, parse_claim
 from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.holders import recorded_devices
 from sharing_affinity.engine.state.versions import older
@@ -107,19 +106,22 @@ def _held(state: ClusterState, uid: str) -> tuple[tuple[str, ...], ...]:
 
 def misplaced(state: ClusterState) -> tuple[Notice, ...]:
     """Bound pods with a claim that is allocated for another node."""
-    found = chain.from_iterable(misplaced_steps(inventory(state)))
+    steps = misplaced_steps(state.nodes.values(), tuple(state.claims.values()), tuple(state.pods.values()))
+    found = chain.from_iterable(steps)
     return tuple(sorted(found, key=lambda notice: (notice.namespace, notice.name)))
 
 
-def misplaced_steps(known: Inventory) -> Iterator[list[Notice]]:
+def misplaced_steps(
+    all_nodes: Iterable[Node], all_claims: Sequence[Claim], all_pods: Sequence[Pod]
+) -> Iterator[list[Notice]]:
     """As `misplaced`, in short steps."""
-    nodes = {node.name: node for node in dict(known.setting)["Node"] if isinstance(node, Node)}
+    nodes = {node.name: node for node in all_nodes}
     claims: dict[tuple[str, str], Claim] = {}
-    for start in range(0, len(known.claims), _GLANCES):
-        claims |= {claim.key: claim for claim in known.claims[start : start + _GLANCES]}
+    for start in range(0, len(all_claims), _GLANCES):
+        claims |= {claim.key: claim for claim in all_claims[start : start + _GLANCES]}
         yield []
-    for start in range(0, len(known.pods), _GLANCES):
-        pods = (pod for pod in known.pods[start : start + _GLANCES] if pod.claims and not pod.finished)
+    for start in range(0, len(all_pods), _GLANCES):
+        pods = (pod for pod in all_pods[start : start + _GLANCES] if pod.claims and not pod.finished)
         yield [notice for pod in pods for notice in _misplaced(pod, nodes.get(pod.node_name), claims)]
 
 

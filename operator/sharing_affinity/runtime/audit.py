@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import structlog
 
+from sharing_affinity.api import Node
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.audit import misplaced_steps
 from sharing_affinity.runtime.controller import Controller
@@ -104,7 +105,9 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
 
     differences = await compare(controller, items, str(version))
     if not controller.blind():
-        steps = misplaced_steps(await controller.ask_later(Engine.inventory))
+        known = await controller.ask_later(Engine.inventory)
+        nodes = (node for node in dict(known.setting)["Node"] if isinstance(node, Node))
+        steps = misplaced_steps(nodes, known.claims, known.pods)
         controller.tell(chain.from_iterable(await controller.in_steps(steps)))
     await controller.show_all()
     if differences:

@@ -387,7 +387,8 @@ def test_misplaced_pods_are_searched_in_steps_that_span_events(monkeypatch) -> N
     w.show(o.node("node-b"), o.pod("other", nodeName="node-b"))
     change(w, "Pod", "pod", spec={"nodeName": "node-b"})
     monkeypatch.setattr(audit, "_GLANCES", 1)
-    steps = audit.misplaced_steps(w.engine.inventory())
+    known = w.engine.inventory()
+    steps = audit.misplaced_steps(dict(known.setting)["Node"], known.claims, known.pods)
     assert next(steps) == []
     w.gone("Pod", "other", "default")
     assert [[notice.name for notice in step] for step in steps] == [["pod"], []]
