@@ -34,7 +34,7 @@ operator:
   priorityClassName: system-cluster-critical
   resources:
     # CPU and memory reserved for each pod.
-    requests: {cpu: 100m, memory: 128Mi}
+    requests: {cpu: 200m, memory: 256Mi}
     # Resource limits of each pod.
     limits: {memory: 512Mi}
   # Labels of the nodes that the pods may run on.

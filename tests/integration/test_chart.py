@@ -221,7 +221,7 @@ def test_values(helm: str, home: None, tmp_path: Path) -> None:
         "--scheduler-names=a,b",
         "--rule-fences",
     ]
-    assert container["resources"]["requests"] == {"cpu": "2", "memory": "128Mi"}
+    assert container["resources"]["requests"] == {"cpu": "2", "memory": "256Mi"}
     assert pod["nodeSelector"] == {"disk": "ssd"}
     assert pod["tolerations"] == [{"operator": "Exists"}]
     assert pod["affinity"] == {"nodeAffinity": {}}
@@ -297,7 +297,8 @@ def test_as_a_subchart(helm: str, home: None, tmp_path: Path) -> None:
 def test_the_values_of_an_early_chart_are_enough(helm: str, home: None, tmp_path: Path) -> None:
     shutil.copytree(CHART, tmp_path / "chart")
     shutil.copy(ROOT / "tests/data/early_chart_values.yaml", tmp_path / "chart/values.yaml")
-    assert rendered(helm, source=tmp_path / "chart") == rendered(helm)
+    requests = "--set=operator.resources.requests.cpu=100m,operator.resources.requests.memory=128Mi"
+    assert rendered(helm, source=tmp_path / "chart") == rendered(helm, requests)
 
 
 def test_a_mistyped_value_is_refused(helm: str, home: None) -> None:

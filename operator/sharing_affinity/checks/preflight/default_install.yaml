@@ -54,7 +54,7 @@ spec:
           timeoutSeconds: 5
         resources:
           limits: {memory: 512Mi}
-          requests: {cpu: 100m, memory: 128Mi}
+          requests: {cpu: 200m, memory: 256Mi}
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
