@@ -229,7 +229,9 @@ class Contest:
         if entry.opens is None:
             name = entry.node.meta.name
             opened = {way.lock: way.devices for _, way in self._ways(entry) if name not in way.packed}
-            entry.opens, entry.locks = bool(opened), sum(opened.values()) - opened.get(frozenset(), 0)
+            entry.opens = bool(opened)
+            opened.pop(frozenset(), None)  # a request without keys locks nothing
+            entry.locks = sum(opened.values())
         return entry.locks if entry.solution is None else entry.solution.new_locks
 
     def _search(self, entry: _Entry) -> bool:

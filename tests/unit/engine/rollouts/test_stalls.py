@@ -4,10 +4,14 @@ tests/integration/test_rollout_histories.py."""
 import pytest
 from harness import objects as o
 from harness.node_groups import Scaling, node_group
+from harness.placements import Zones
 from harness.rollout_dumps import rolling
 from harness.rollouts import BY_DEVICE, Rolling, WithWorkloads, nodes
 
 from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.state.what_if import WhatIf
 
 RECREATE = "use the strategy Recreate"
 
@@ -198,11 +202,10 @@ def test_a_rehearsal_leaves_no_failure_of_an_extractor_behind():
     assert not world.engine.slice_status("n0-meta").failures
 
 
-def test_rehearsed_pods_spread_although_the_cluster_does_not_know_them():
-    """Each old pod has a device of its own, so most devices are clean once the old pods have left."""
-    names = [f"n{number}" for number in range(8)]
-    world = Rolling(*nodes(*names))
-    world.declare("Deployment", replicas=8, strategy=rolling(1, 0))
-    world.fill("a", **dict.fromkeys(names, 1))
-    assert not world.replica("web-new", "b")
-    assert RECREATE in remedies(world)
+def test_a_rehearsed_pod_spreads_although_the_cluster_does_not_know_it():
+    w = Zones(6)
+    w.land("web", replica=True)
+    state = w.engine._state
+    waiter = state.pods["default", w.pod("web", replica=True)]
+    with WhatIf(state) as world:
+        assert Rehearsal(state, Placer(state), world, waiter, w.now).arrive().node == "n002"
