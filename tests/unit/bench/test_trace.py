@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import subprocess
+import re
 import sys
 from pathlib import Path
 from random import Random
@@ -96,8 +96,13 @@ def test_the_judge_counts_refusals_only_up_to_a_load_of_90_percent():
 
 
 def test_the_judge_and_the_references_import_nothing_of_the_product():
-    code = "import sys, bench._trace.references; sys.exit('sharing_affinity' in sys.modules)"
-    subprocess.run([sys.executable, "-c", code], cwd=product.ROOT, check=True)
+    own = ("judge", "references", "workload")
+    for name in own:
+        source = (product.ROOT / "bench" / "_trace" / f"{name}.py").read_text()
+        for module in re.findall(r"^\s*(?:from|import) ([\w.]+)", source, re.MULTILINE):
+            assert (
+                module.split(".")[0] in sys.stdlib_module_names or module.removeprefix("bench._trace.") in own
+            )
 
 
 @pytest.mark.parametrize(
