@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
-from typing import NamedTuple
+from dataclasses import fields, replace
+from operator import attrgetter
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import (
     Claim,
@@ -386,18 +387,13 @@ def _discard(pods: dict[ClaimKey, set[PodKey]], claim: ClaimKey, pod: PodKey) ->
         pods.pop(claim, None)
 
 
+_NOT_REQUESTED: Final = ("meta", "scheduled", "refusal", "plan", "told", "ready")
+_request_of: Final = attrgetter(*(f.name for f in fields(Pod) if f.compare and f.name not in _NOT_REQUESTED))
+
+
 def _same_request(before: Pod, after: Pod) -> bool:
     """Whether nothing changed that a decision depends on. Conditions and annotations do not count."""
-    same = replace(
-        after,
-        meta=before.meta,
-        scheduled=before.scheduled,
-        refusal=before.refusal,
-        plan=before.plan,
-        told=before.told,
-        ready=before.ready,
-    )
-    return before.meta.deleting == after.meta.deleting and before == same
+    return before.meta.deleting == after.meta.deleting and _request_of(before) == _request_of(after)
 
 
 class _Tie(NamedTuple):
