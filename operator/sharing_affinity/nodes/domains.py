@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, insort
 from collections import OrderedDict
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, Final, NamedTuple, Protocol, TypeVar
@@ -11,6 +10,7 @@ from sharing_affinity.api import Node
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.selectors import NodeSelector
 from sharing_affinity.nodes.fit import untolerated
+from sharing_affinity.nodes.usage import keep_sorted
 
 G_co = TypeVar("G_co", bound=Hashable, covariant=True)
 HOSTNAME: Final = "kubernetes.io/hostname"
@@ -65,9 +65,6 @@ class NodeGroups:
 
     def node_changed(self, before: Node | None, after: Node | None) -> None:
         for grouping, groups in self._kept.items():
-            if before is not None and (group := grouping.group_of(before)) is not None:
-                del groups[group][bisect_left(groups[group], before.name)]
-                if not groups[group]:
-                    del groups[group]
-            if after is not None and (group := grouping.group_of(after)) is not None:
-                insort(groups.setdefault(group, []), after.name)
+            for node, step in ((before, -1), (after, 1)):
+                if node is not None and (group := grouping.group_of(node)) is not None:
+                    keep_sorted(groups, group, node.name, step)

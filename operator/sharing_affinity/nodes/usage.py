@@ -3,10 +3,11 @@ claim was allocated for it there, or if holders are evicted for it there."""
 
 from __future__ import annotations
 
+from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.affinity import PodAffinityTerm, Spread
@@ -23,6 +24,16 @@ def add(counts: dict[K, int], key: K | None, step: int) -> None:
         counts[key] = counts.get(key, 0) + step
         if not counts[key]:
             del counts[key]
+
+
+def keep_sorted(lists: dict[K, list[Any]], key: K, item: object, step: int) -> None:
+    """Add an item to a sorted list (1), or remove it (-1). Empty lists are left out."""
+    if step > 0:
+        insort(lists.setdefault(key, []), item)
+    elif len(items := lists[key]) > 1:
+        del items[bisect_left(items, item)]
+    else:
+        del lists[key]
 
 
 @dataclass(slots=True)

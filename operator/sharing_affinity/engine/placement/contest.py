@@ -55,7 +55,7 @@ class _Entry:
 class Contest:
     """Ranks nodes for one pod. ``supplies`` has the nodes of each alternative of each request.
 
-    Less waste does not help the node ``last``."""
+    ``last`` names a node that loses to all others that differ only in their waste."""
 
     def __init__(
         self, attempt: Attempt, scorer: Scorer, supplies: Sequence[Sequence[Supply]], last: str = ""
@@ -74,7 +74,6 @@ class Contest:
         self._limited = bool(limit and (used or first) and attempt.state.options.packing)
         self._spreads = not self._limited or used < limit
         self._demand = Demand(attempt)
-        self._gauge = scorer.gauge
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
 
@@ -105,8 +104,8 @@ class Contest:
         """The indexes of the entries, the best first."""
         if len(entries) == 1:
             return [0]
-        if self._gauge is not None:
-            return self._by_waste(entries, table, self._gauge)
+        if self._scorer.gauge is not None:
+            return self._by_waste(entries, table, self._scorer.gauge)
         totals = list(map(sum, zip(*table.values(), strict=True)))
         order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
         if self._limited and self._spreads:
@@ -206,7 +205,7 @@ class Contest:
                 entry.node.name,
                 {plugin: column[i] for plugin, column in table.items()},
                 self._new_locks(entry),
-                self._gauge.waste(entry.node, self._ways(entry)) if self._gauge else None,
+                self._scorer.gauge.waste(entry.node, self._ways(entry)) if self._scorer.gauge else None,
             )
             for i, entry in enumerate(entries)
         ]

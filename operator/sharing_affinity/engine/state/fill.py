@@ -14,10 +14,9 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.allocator.capacity import DEVICE, share
 from sharing_affinity.api import Device, Node, Pod
-from sharing_affinity.engine.state.node_index import keep_sorted
 from sharing_affinity.engine.state.pool_cache import PoolCache
 from sharing_affinity.locks import Hold, Ledger
-from sharing_affinity.nodes.usage import PodKey, add
+from sharing_affinity.nodes.usage import PodKey, add, keep_sorted
 from sharing_affinity.pools import Pool
 
 _STEPS: Final = 4

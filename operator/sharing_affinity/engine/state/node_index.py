@@ -12,16 +12,16 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from operator import itemgetter
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.slices import Capacity
 from sharing_affinity.api.taints import Taint
 from sharing_affinity.locks import Ledger, LockState, Occupancy
+from sharing_affinity.nodes.usage import keep_sorted
 from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice
 
-K = TypeVar("K")
 _NOTHING: Final[Mapping[str, Any]] = {}
 Room = Mapping[str, tuple[int, bool]]
 """By capacity: the largest free amount on any device in billionths, and whether a request without an amount
@@ -45,16 +45,6 @@ def has_room(room: Room, wanted: Wanted) -> bool:
 def _may_name(wanted: Wanted, name: str) -> bool:
     """Whether a request may mean this capacity in another spelling."""
     return bool(wanted) and name.rpartition("/")[2] in [other.rpartition("/")[2] for other in wanted]
-
-
-def keep_sorted(lists: dict[K, list[Any]], key: K, item: object, step: int) -> None:
-    """Add an item to a sorted list (1), or remove it (-1). Empty lists are left out."""
-    if step > 0:
-        insort(lists.setdefault(key, []), item)
-    elif len(items := lists[key]) > 1:
-        del items[bisect_left(items, item)]
-    else:
-        del lists[key]
 
 
 class NodeRooms:
