@@ -444,6 +444,11 @@ class Cause(Enum):
         "set it in a config for the driver, or use devices without sharing affinity",
         Actor.OWNER,
     )
+    NOT_ACCEPTED = (
+        "request {request}: the value of sharing affinity key {key} is not accepted for driver {driver}",
+        "recreate the claim or its template with one of these values: {accepted}",
+        Actor.OWNER,
+    )
     GATE_OFF = (
         "driver {driver}: pool {pool} is withheld, because the feature gate DRASharingAffinity is off",
         "turn the feature gate on in the operator",
@@ -457,6 +462,12 @@ class Cause(Enum):
     )
     CANNOT_JUDGE = ("{problem}", "correct the claim or its DeviceClass", Actor.OWNER)
     REQUEST_POLICY = ("device {problem}", "ask for an amount that the device's policy allows", Actor.OWNER)
+    LOCK_LIMIT = (
+        "the pod would exceed its namespace's lock limit for driver {driver} (limit {limit}, in use {held})",
+        "use the values of a locked device that has room, end the namespace's pods on one device, or ask an "
+        "administrator to raise spec.lockLimits of SharingAffinityDriver {driver}",
+        Actor.OWNER,
+    )
     UNKNOWN_LOCK = (
         "device has an unknown affinity state (legacy or inconsistent claims hold it)",
         "wait until these claims are gone, or delete their pods; `kubectl sharing-affinity locks` lists them",

@@ -136,6 +136,8 @@ def _affinity_reason(
     extraction = problem.keys[candidate.pool.id, leaf.claim, leaf.name]
     if isinstance(extraction, Unsatisfied):
         return Cause.NO_KEYS(keys=", ".join(extraction.missing))
+    if isinstance(extraction, Finding):
+        return extraction  # a value that is not accepted
     if isinstance(extraction, Withheld):
         error = extraction.error
         kind = error.kind if isinstance(error, SliceError) else "two values"
