@@ -34,14 +34,13 @@ from kubernetes_cel import CelError, CompileError, Environment, from_json
 from kubernetes_cel.memory import Memo, Memory
 from sharing_affinity.api import DeviceConfig, Extractor, names
 from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
+from sharing_affinity.api.config_fields import VARIABLES as VARIABLES
 from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten
 
 _EVALUATION: Final = 250
 """Bytes of an :class:`Evaluation` beside its texts."""
 _MESSAGE: Final = 1000
 """Characters of an error that are remembered."""
-VARIABLES: Final = ("parameters", "object")
-"""The names by which an expression reads a config."""
 NO_CONFIG: Final = DeviceConfig(FROM_CLAIM, (), "", "")
 """In place of the configs of a request that has none: only the expression itself is checked."""
 
@@ -93,6 +92,11 @@ class SliceError:
     def message(self) -> str:
         problem = shorten(" ".join(self.problem.split()), 200)
         return f"the extractor of sharing affinity key {self.key} failed ({self.kind}): {problem}"
+
+    @property
+    def lacks_field(self) -> str:
+        """The absent field that the expression read without a guard. Empty for other errors."""
+        return self.problem.partition("no such key: ")[2] if self.kind == "runtime" else ""
 
 
 Extraction = Extracted | Unsatisfied | ClaimError | SliceError

@@ -9,17 +9,19 @@ value of a claim. `Finding.values` has these for people who may read the claim.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, StrEnum
-from typing import Final
+from typing import Final, NamedTuple
 
-from sharing_affinity.api.keys import shorten
+from sharing_affinity.api.keys import cut, shorten
 
 LISTED: Final = 8
 """Maximum number of reasons in a message."""
 LENGTH: Final = 300
 """Maximum length of a reason in a message."""
+_BEFORE_CORRECTIONS: Final = 400
+"""Maximum length of all reasons if corrections follow, because Events are cut at 1,000 bytes."""
 
 
 class Actor(StrEnum):
@@ -691,6 +693,8 @@ class Cause(Enum):
 
 
 _RANK: Final[Mapping[Cause, int]] = {cause: rank for rank, cause in enumerate(Cause)}
+CORRECTABLE: Final = (Cause.NO_KEYS, Cause.REQUEST_POLICY, Cause.TOO_LARGE, Cause.TOGETHER)
+"""The causes whose advice a `Correction` replaces."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -714,7 +718,20 @@ class Finding:
         return f"{self}; {self.advice}"
 
 
-def fold(total: int, counts: Mapping[Finding, int], *, advise: bool = True) -> str:
+class Correction(NamedTuple):
+    """What to change in a request. ``passing``: the text has an amount that changes with other pods."""
+
+    text: str
+    passing: bool = False
+
+
+def sentences(*texts: str) -> str:
+    return " ".join(f"{text[0].upper()}{text[1:]}{'' if text.endswith('?') else '.'}" for text in texts)
+
+
+def fold(
+    total: int, counts: Mapping[Finding, int], *, advise: bool = True, corrections: Sequence[Correction] = ()
+) -> str:
     """A line like kube-scheduler's: the number of nodes, how many of them have which problem, and the
     advice."""
     if not counts:
@@ -725,8 +742,12 @@ def fold(total: int, counts: Mapping[Finding, int], *, advise: bool = True) -> s
         listed += f", and {len(parts) - LISTED} more reasons"
     if not advise:
         return f"0/{total} nodes are available: {listed}."
-    advice = min(counts, key=lambda finding: _RANK[finding.cause]).advice
-    return f"0/{total} nodes are available: {listed}. {advice[0].upper()}{advice[1:]}."
+    first = min(counts, key=lambda finding: _RANK[finding.cause])
+    advice = [correction.text for correction in corrections]
+    if first.cause not in CORRECTABLE or all(correction.passing for correction in corrections):
+        advice.append(first.advice)
+    listed = cut(listed, _BEFORE_CORRECTIONS) if corrections else listed
+    return f"0/{total} nodes are available: {listed}. {sentences(*advice)}"
 
 
 def _on_nodes(finding: Finding) -> str:

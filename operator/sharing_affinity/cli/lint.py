@@ -66,11 +66,12 @@ def run(args: argparse.Namespace) -> int:
     from dataclasses import asdict
 
     from sharing_affinity.api import names
+    from sharing_affinity.checks.lint import guards
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
     from sharing_affinity.cli import _arguments
     from sharing_affinity.manifests import kinds
-    from sharing_affinity.manifests.documents import read
+    from sharing_affinity.manifests.documents import read, warn
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
     _arguments.require_files(args)
@@ -85,6 +86,7 @@ def run(args: argparse.Namespace) -> int:
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version)
     if args.target == "native":
         findings += native_findings(documents)
+    warn(guards.suggestions(documents))
     if args.output == "json":
         content = {"findings": [asdict(finding) for finding in findings]}
         print(json.dumps(content, indent=2, ensure_ascii=False))

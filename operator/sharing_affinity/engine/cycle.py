@@ -17,6 +17,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
 from sharing_affinity.engine.hints import plan_ended
+from sharing_affinity.engine.placement.corrections import corrected
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.admission import Admission
@@ -78,7 +79,7 @@ class SchedulingCycle:
         state, pod = self._state, self._state.pods[turn.pod]
         alone = self._placer.decide(turn.pod, now, new_uuid)
         if not depends_on_gang(alone):
-            return self._end(turn, alone, turn.pod, now)
+            return self._end(turn, corrected(state, self._placer.reader, turn.pod, alone), turn.pod, now)
         members = state.groups.members(pod)
         # Waiting for members does not lengthen the back-off of the complete gang.
         complete = len(members.ready) >= state.groups.needed(pod)
@@ -92,6 +93,7 @@ class SchedulingCycle:
             state.pending.put(pod)
             ends = (self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items())
             return list(chain.from_iterable(ends))
+        plan.refusal = state.pending.steady(like, plan.refusal, now)
         lasts = plan.refusal.reason not in _PASSING
         members.refused = complete and lasts
         parking = Parking(like, plan.refusal.hints, plan.refusal, plan.refusal.retry_at, patient=lasts)
@@ -108,6 +110,7 @@ class SchedulingCycle:
             if self._state.plans.enabled:
                 self._state.plans.services.placed(self._state.pods[pod], now)
         else:
+            decision = pending.steady(like, decision, now)
             passing = decision.reason in _PASSING
             # A finding about one pod or its claims does not apply to equal pods.
             shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
@@ -148,6 +151,7 @@ class SchedulingCycle:
             return plan.refusal or plan.members.get(pod, decision)
         if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
             return guarded(decision)
+        decision = corrected(self._state, self._placer.reader, pod, decision)
         if _found_no_node(decision) and (stall := self._stalls.known(self._state.pods[pod])) is not None:
             return replace(decision, stall=stall)
         if pod in self._state.plans.by_pod and _found_no_node(decision):

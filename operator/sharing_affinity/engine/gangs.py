@@ -16,6 +16,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.marks import GUARD_ENTRY
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.evaluations import catch_up
+from sharing_affinity.engine.placement.corrections import corrected
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -100,8 +101,8 @@ class Gangs:
                 if isinstance(decision, Placed):
                     world.assume(decision := _reserved_for_guard(decision))
                     catch_up(state, signatures, namespace)
-                elif depends_on_gang(decision):
-                    refused[like] = decision
+                elif depends_on_gang(decision) and like not in refused:
+                    decision = refused[like] = corrected(state, self._placer.reader, key, decision)
                 decisions[key] = decision
         catch_up(state, signatures, namespace)
         return decisions

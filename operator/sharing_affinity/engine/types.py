@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import BadObject, names
-from sharing_affinity.api.findings import Finding, fold
+from sharing_affinity.api.findings import Cause, Correction, Finding, fold, sentences
 from sharing_affinity.api.keys import KeyMap
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
 from sharing_affinity.api.plans import StoredPlan
@@ -305,14 +305,21 @@ class Unplaced:
     """Only from :meth:`Engine.explain`: the setting of the operator that would help."""
     stall: Finding | None = None
     """Why the pod's rollout cannot finish. Its remedies replace all other advice."""
+    corrections: tuple[Correction, ...] = ()
+    """What the pod's owner can change in its claims."""
 
     @property
     def message(self) -> str:
         """The text for an Event on the pod; empty if there is nothing to report yet."""
+        if self.finding is not None and self.corrections:
+            who = "or the driver can" if self.finding.cause is Cause.FAILED_EXTRACTOR else "or"
+            advice = (*(correction.text for correction in self.corrections), f"{who} {self.finding.advice}")
+            return f"{self.finding}. {sentences(*advice)}"
         if self.finding is not None:
             return self.finding.sentence
         if self.reason is Reason.NO_NODE:
-            nodes = fold(self.diagnosis.total_nodes, self.diagnosis.counts(), advise=self.stall is None)
+            total, counts = self.diagnosis.total_nodes, self.diagnosis.counts()
+            nodes = fold(total, counts, advise=self.stall is None, corrections=self.corrections)
             if self.stall is not None:
                 return f"{self.stall.sentence}. {nodes}"
             # First, because long messages are cut.

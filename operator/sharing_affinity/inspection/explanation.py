@@ -112,6 +112,8 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
             }
             for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
+        if decision.corrections:
+            content["corrections"] = [correction.text for correction in decision.corrections]
         if decision.stall is not None:
             return content | {"rollout": finding_fields(decision.stall)}
         plan = None

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import DeviceConfig
 from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.config_fields import fields_of, misspellings
 from sharing_affinity.api.extractors import LAST, PRECEDENCE
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.command_errors import suggestion
@@ -78,6 +79,9 @@ def lines(request: Mapping[str, Any]) -> Iterable[str]:
         extractors = [found for found in request["extractors"] if found["name"] in request["missing"]]
         for config in applying:
             yield from _mistakes(config["fields"], extractors)
+            for extractor in extractors:
+                others = (other["expression"] for other in request["extractors"])
+                yield from misspellings(config["fields"], extractor["expression"], others)
 
 
 def _place(config: Mapping[str, Any]) -> str:
@@ -101,24 +105,20 @@ def _value(value: Any) -> str:
 
 
 def _mistakes(fields: Mapping[str, Any], extractors: Iterable[Mapping[str, Any]]) -> Iterator[str]:
-    """Why a config gives no value, as far as the text of the extractors tells: a misspelt field, a value
-    that they do not expect, or an empty one."""
+    """Why a config gives no value, as far as the text of the extractors tells: a value that they do not
+    expect, or an empty one."""
     expressions = " ".join(extractor["expression"] for extractor in extractors)
-    read = set(re.findall(r"\b(?:parameters|object)\.\??(\w+)", expressions))
+    read = {field.path for extractor in extractors for field in fields_of(extractor["expression"])}
     expected: dict[str, set[str]] = {}
     comparisons = re.findall(r"""\b(?:parameters|object)\.\??(\w+)\s*==\s*(["'])(.*?)\2""", expressions)
     kinds = [("kind", "", extractor["kind"]) for extractor in extractors if "kind" in extractor]
     for name, _, value in comparisons + kinds:
         expected.setdefault(name, set()).add(value)
     for name, value in fields.items():
-        if name in expected and value not in expected[name]:
+        if name in expected and not (isinstance(value, str) and value in expected[name]):
             wanted = " or ".join(map(_value, sorted(expected[name])))
             yield f'field "{name}" is {_value(value)}, not {wanted}'
-        elif name not in read:
-            hint = suggestion(name, sorted(read - fields.keys()))
-            if hint:
-                yield f'field "{name}" is not read{hint}'
-        elif value == "":
+        elif (name,) in read and value == "":
             yield f'field "{name}" is empty'
     group = str(fields.get("apiVersion", "")).rpartition("/")[0]
     groups = {extractor["apiGroup"] for extractor in extractors if "apiGroup" in extractor}

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE, is_fine
@@ -77,7 +78,12 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     if "hidden" in content:  # it has better advice
         reasons = [entry for entry in reasons if entry["cause"] != "NODE_AFFINITY"]
     reasons = [finding, *reasons] if finding else reasons
-    advice = dict.fromkeys((entry["actor"], entry["advice"]) for entry in reasons if entry["advice"])
+    corrections = dict.fromkeys((Actor.OWNER.value, text) for text in content.get("corrections", ()))
+    if corrections:
+        reasons = [entry for entry in reasons if Cause[entry["cause"]] not in CORRECTABLE]
+    advice = corrections | dict.fromkeys(
+        (entry["actor"], entry["advice"]) for entry in reasons if entry["advice"]
+    )
     plans.show([content])
     if "outlook" in content:
         # The pod waits for its own devices, and no longer for any device.

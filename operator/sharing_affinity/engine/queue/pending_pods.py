@@ -19,7 +19,7 @@ Rules:
    That may happen again, so other pods may overtake.
 6. Every five minutes each group is tried without a hint. This should never help; a metric counts if it does.
 7. The pod that was tried is told each answer. The others of its group are told less and less often, because
-   numbers of nodes change all the time.
+   numbers of nodes change all the time. Free amounts alone change an answer only every five minutes.
 8. A new leader needs long to try thousands of pods. After a moment, pods that have come since its start get
    every second turn of the new pods, whatever the priorities.
 
@@ -31,7 +31,7 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sized
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from itertools import chain
 from typing import Final, NamedTuple
@@ -104,6 +104,8 @@ class _Group:
     """Reason and message that all pods of the group have."""
     times_told: int = 0
     told_until: float = float("-inf")
+    amounts_until: float = float("-inf")
+    """Until when the answer keeps its free amounts."""
 
     def first(self) -> Place | None:
         while self.order and self.members.get(self.order[0][2]) != self.order[0]:
@@ -247,6 +249,20 @@ class PendingPods:
         group = self._group_of.get(key)
         return group.parking.answer if group is not None and group.stage is _Stage.PARKED else None
 
+    def steady(self, likeness: Hashable, answer: Unplaced | NotServed, now: float) -> Unplaced | NotServed:
+        """Give a new answer the free amounts of the last one, unless more has changed: see rule 7."""
+        group = self._groups.get(likeness)
+        last = group.parking.answer if group is not None and now < group.amounts_until else None
+        if (
+            isinstance(answer, Unplaced)
+            and isinstance(last, Unplaced)
+            and answer.corrections != last.corrections
+            and all(correction.passing for correction in {*answer.corrections} ^ {*last.corrections})
+            and answer.diagnosis.counts() == last.diagnosis.counts()
+        ):
+            return replace(answer, corrections=last.corrections)
+        return answer
+
     def park(self, key: PodKey, parking: Parking, now: float) -> tuple[PodKey, ...]:
         """Park a pod that was tried. Returns the pods to tell: this one, or all equal pods if the answer is
         new."""
@@ -343,6 +359,8 @@ class PendingPods:
 
     def _answer(self, group: _Group, parking: Parking, now: float) -> None:
         self._forget_hints(group)
+        if now >= group.amounts_until:
+            group.amounts_until = now + UNHINTED
         lacked_node = group.lacks_node
         group.parking, group.stage, group.unhinted, group.yields = parking, _Stage.PARKED, False, False
         self.revision += lacked_node != group.lacks_node

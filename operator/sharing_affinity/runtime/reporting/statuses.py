@@ -79,8 +79,9 @@ def extractors_healthy(failures: Sequence[Failure]) -> dict[str, Any]:
         return make_condition(reasons.EXTRACTORS_HEALTHY, True, ExtractorReason.HEALTHY, message)
     listed = ", ".join(f"{key} ({kind})" for key, kind in failures)
     message = (
-        f"extractors fail on claims, by key and kind of error: {listed}. Correct the expressions; "
-        "`sharing-affinity eval` shows what they make of a claim's configuration"
+        f"extractors fail on claims, by key and kind of error: {listed}. A claim may lack a field or "
+        'misspell it: guard the expression, as in parameters.?FIELD.orValue(""). Otherwise correct it; '
+        "`sharing-affinity eval` shows what it makes of a claim's configuration"
     )
     return make_condition(reasons.EXTRACTORS_HEALTHY, False, ExtractorReason.EVALUATION_FAILED, message)
 

@@ -1,0 +1,201 @@
+"""What the owner of a refused pod can change in its claims: a missing field, a spelling, or an amount.
+
+A correction is about a request, so its amounts do not split the reasons of nodes and devices. It is computed
+after the refusal, so placements and planners do not pay for it.
+
+Equal pods share corrections, and Events show them. So they name no claim and no value of a config.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sharing_affinity.allocator import capacity
+from sharing_affinity.api import Device, Quantity, config_fields
+from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.slices import Capacity
+from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.types import Decision, DeviceVerdict, PodKey, Unplaced
+from sharing_affinity.extraction import Extracted, RequestKeys, SliceError, Unsatisfied, in_scope_configs
+
+_RECREATE: Final = "recreate the claim or its template with"
+_OF_KEYS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.FAILED_EXTRACTOR)
+_OF_REQUESTS: Final = frozenset({*CORRECTABLE, *_OF_KEYS, Cause.NO_CAPACITY})
+_CONFIGS: Final = 4
+"""Maximum number of configs of a request that are searched for misspellings."""
+
+
+def corrected(state: ClusterState, reader: ClaimReader, key: PodKey, decision: Decision) -> Decision:
+    """Add the corrections to a refusal."""
+    if not isinstance(decision, Unplaced):
+        return decision
+    devices = [device for node in decision.diagnosis.nodes for device in node.devices]
+    causes = {decision.finding.cause} if decision.finding else {device.reason.cause for device in devices}
+    if causes.isdisjoint(_OF_REQUESTS):
+        return decision
+    with suppress(NotReady, TooManySignatures):
+        if isinstance(claims := reader.open(key), PodClaims):
+            found, claim, requests = [], decision.claim, list(reader.claim_keys(claims))
+            for way in claims.holding():
+                name, subject = claims.ours[way.claim].meta.name, _subject(claims, way)
+                own = [keys for keys in requests if (keys.claim, keys.request) == (name, way.name)]
+                has_keys = any(isinstance(keys.extraction, Extracted) for keys in own)
+                for keys in () if has_keys and causes.isdisjoint(_OF_KEYS) else own:
+                    if lack := _lack(keys):
+                        found.append(Correction(f"for {subject}, {_RECREATE} {lack.text}"))
+                        claim = name if lack.misspelt and decision.finding else claim
+                found += _of_amounts(subject, list(_offers(state, reader, claims, way, devices)))
+            return replace(decision, corrections=tuple(dict.fromkeys(found)), claim=claim)
+    return decision
+
+
+def _subject(claims: PodClaims, way: Alternative) -> str:
+    named = [entry.claim for entry in claims.pod.claims]
+    index = named.index(claims.ours[way.claim].meta.name)
+    return f"request {way.name}" + (f" of spec.resourceClaims[{index}]" if named[1:] else "")
+
+
+# --- fields -------------------------------------------------------------------------------------------------
+
+
+class _Lack(NamedTuple):
+    text: str
+    misspelt: bool
+
+
+def _lack(keys: RequestKeys) -> _Lack | None:
+    """Say which fields a request lacks, whether or not the extractors guard against that."""
+    outcome = keys.extraction
+    missing = outcome.missing if isinstance(outcome, Unsatisfied) else ()
+    if isinstance(outcome, SliceError) and outcome.lacks_field:
+        missing = (outcome.key,)
+    if not (extractors := [extractor for extractor in keys.extractors if extractor.name in missing]):
+        return None
+    in_scope = in_scope_configs(keys.configs, keys.driver, keys.request)
+    configs = [found for config in in_scope[-_CONFIGS:] if isinstance(found := config.parameters, dict)]
+    hints = [
+        hint
+        for extractor in extractors
+        for config in filter(extractor.reads, configs)
+        for hint in config_fields.misspellings(
+            config, extractor.expression, (other.expression for other in keys.extractors)
+        )
+    ]
+    fields = ", and ".join(config_fields.wanted(extractor, configs) for extractor in extractors)
+    hint = f": {' '.join(dict.fromkeys(hints))}" if hints else ""
+    if not in_scope and keys.configs:
+        hint = ": its configs are for other drivers or requests"
+    return _Lack(f"{fields} for driver {keys.driver}{hint}", bool(hints))
+
+
+# --- amounts ------------------------------------------------------------------------------------------------
+
+
+class _Offer(NamedTuple):
+    """A device for a request. ``used`` is None if more than its capacity keeps the request away."""
+
+    device: Device
+    requested: capacity.Amounts
+    demand: capacity.Demand
+    used: capacity.Amounts | None
+
+    def free(self, name: str) -> Quantity:
+        total, used = self.device.capacity[name].value, (self.used or {}).get(name)
+        return Quantity(max(0, total.nano - (used.nano if used else 0)), total.form)
+
+    def asks(self, name: str) -> str:
+        amount, named = self.demand.amounts[name], self.requested.get(name)
+        if named is None:
+            return f"names no amount of {name}, so it takes {amount}"
+        return f"asks for {named} of {name}" + ("" if named == amount else f" (rounded up to {amount})")
+
+
+def _offers(
+    state: ClusterState,
+    reader: ClaimReader,
+    claims: PodClaims,
+    way: Alternative,
+    devices: Sequence[DeviceVerdict],
+) -> Iterator[_Offer]:
+    causes = {(device.driver, device.pool, device.device): device.reason.cause for device in devices}
+    for pool in filter(None, map(state.pools.get, dict.fromkeys(device[:2] for device in causes))):
+        matching = way.matches[0].verdicts.get(pool.id, {}) if way.matches else {}
+        for entry in pool.devices:
+            device, device_id = entry.device, (*pool.id, entry.name)
+            if device_id not in causes or matching.get(entry.name) is not True:
+                continue
+            occupancy = state.ledger.occupancy(device_id)
+            # The verdict may be about another request of the pod.
+            is_open = causes[device_id] in (Cause.NO_CAPACITY, Cause.TOGETHER) and (
+                not occupancy.holds
+                or reader.keys_of(claims, pool, way.claim, way.name) == Extracted(occupancy.keys)
+            )
+            with suppress(capacity.CapacityError):  # the verdict has its text
+                demand = capacity.of_request(way.spec, device, pool.driver, state.options.kubernetes_version)
+                requested = way.spec.capacity
+                if demand.amounts:
+                    requested = capacity.as_published(requested, device.capacity, pool.driver)
+                yield _Offer(device, requested, demand, occupancy.consumed if is_open else None)
+
+
+def _of_amounts(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
+    """Compare a request with the device that comes closest to it."""
+    allowed = (offer for offer in offers if not offer.demand.problem)
+    if suitable := [one for one in allowed if not capacity.fits(one.demand.amounts, one.device.capacity)]:
+        yield from _too_full(subject, [offer for offer in suitable if offer.used is not None])
+    elif known := [offer for offer in offers if offer.demand.amounts]:
+        yield from _too_large(subject, known)
+    elif offers:
+        yield from _unknown_capacity(subject, offers)
+
+
+def _too_full(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
+    short = [(capacity.fits(one.demand.amounts, one.device.capacity, one.used or {}), one) for one in offers]
+    if not short or not all(name for name, _ in short):
+        return
+    name, offer = max(short, key=lambda pair: (pair[0], pair[1].free(pair[0])))
+    most = _largest(offer.device.capacity[name], free := offer.free(name))
+    text = f"{subject} {offer.asks(name)}, and a device that it may share had {free} free"
+    yield Correction(text + (f": wait, or {_RECREATE} at most {most}" if most.nano else ""), passing=True)
+
+
+def _too_large(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
+    limits = [
+        (name, most, offer)
+        for offer in offers
+        for name, amount in offer.demand.amounts.items()
+        if amount > (most := _largest(whole := offer.device.capacity[name], whole.value)) and most.nano
+    ]
+    if limits:
+        name, most, offer = max(limits, key=lambda limit: limit[:2])
+        yield Correction(
+            f"{subject} {offer.asks(name)}, and an empty device allows {most}, so ask for less: "
+            f"{_RECREATE} at most {most}"
+        )
+
+
+def _unknown_capacity(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
+    names = sorted({name for offer in offers for name in offer.device.capacity})
+    for unknown in sorted(offers[0].requested.keys() - names):
+        hint = f"the devices have {some(names, 8) or 'no capacities'}"
+        if close := config_fields.closest(unknown, names):
+            hint = f'did you mean "{close}"?'
+        yield Correction(f'for {subject}, recreate the claim or its template without "{unknown}": {hint}')
+
+
+def _largest(whole: Capacity, room: Quantity) -> Quantity:
+    """Find the largest amount within ``room`` that the request policy allows. Zero if there is none."""
+    policy, most = whole.policy, room.nano
+    if policy is not None and policy.minimum is not None:
+        most = min(most, (policy.maximum or room).nano)
+        most -= (most - policy.minimum.nano) % policy.step.nano if policy.step and policy.step.nano else 0
+        most = most if most >= policy.minimum.nano else 0
+    elif policy is not None and policy.valid_values:
+        most = max((value.nano for value in policy.valid_values if value <= room), default=0)
+    return Quantity(most, whole.value.form)
