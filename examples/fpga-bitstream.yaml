@@ -23,7 +23,7 @@ spec:
     - name: bitstream
       apiGroup: fpga.example.com
       kind: FPGAConfig
-      expression: parameters.bitstreamID
+      expression: parameters.?bitstreamID.orValue("")
 ---
 # The devices. The taint keeps kube-scheduler away from them.
 apiVersion: resource.k8s.io/v1

@@ -26,7 +26,7 @@ spec:
     - name: pkey
       apiGroup: rdma.example.com
       kind: RDMAConfig
-      expression: parameters.ibPKey
+      expression: parameters.?ibPKey.orValue("")
 ---
 # The devices. The taint keeps kube-scheduler away from them.
 apiVersion: resource.k8s.io/v1

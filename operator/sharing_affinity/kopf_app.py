@@ -136,9 +136,8 @@ class Handlers(ABC):
         while not self._stopping.is_set():
             if self._wanted():
                 try:
-                    await self._handle(
-                        Login(self._replica.settings.kubeconfig, self._replica.settings.context)
-                    )
+                    login = self._replica.login
+                    await self._handle(Login(login.kubeconfig, login.context, login.impersonation))
                 except Exception as error:
                     log.warning(f"handlers of {self._kind.kind}s start again", problem=str(error))
                     await asyncio.sleep(5.0)

@@ -1,5 +1,5 @@
-"""``locks`` and ``explain`` against a real cluster, with the rights of different callers: what they could not
-see is said, with what that means, and what there is no answer without ends with exit code 3."""
+"""Commands against a real cluster, with the rights of different callers. None gives a verdict that depends on
+objects which it could not see."""
 
 from __future__ import annotations
 
@@ -111,7 +111,7 @@ def test_commands_work_with_the_role_view_alone(story: Story) -> None:
 
     content = read("explain", viewer, "pod", "mine", code=1)
     assert content["reason"] == "OperatorUnavailable"
-    assert (content["node"], content["devices"][0]["device"]) == (story.there, "eth2")
+    assert (content["node"], content["devices"]) == (None, [])
     assert unseen(content) == {"Node": None, "PersistentVolume": None}
     assert yaml.safe_load(command("locks", viewer, "-o", "yaml")[1])["pools"]
 
@@ -121,7 +121,9 @@ def test_commands_work_with_the_roles_of_the_product(story: Story, role: str) ->
     caller = story.caller("caller", role=role)
     assert unseen(read("locks", caller)) == {}
     content = read("explain", caller, "pod", f"{story.namespace}/mine", code=1)
-    assert (content["node"], content["reason"]) == (story.there, "OperatorUnavailable")
+    assert content["reason"] == "OperatorUnavailable"
+    assert content["node"] == (None if role.endswith("view") else story.there)
+    assert ("devicesOnly" in read("capacity", caller)) == role.endswith("view")
     expected = {"Node": None, "PersistentVolume": None} if role.endswith("view") else {}
     assert unseen(content) == expected
 
@@ -139,8 +141,7 @@ def test_verify_names_a_missing_right_before_it_creates_anything(story: Story, t
 
 
 def test_claims_and_pods_of_one_namespace_only(story: Story) -> None:
-    """A tenant who sees devices but nobody else's claims: the lock of another namespace is not in the answer,
-    and the answer says that it may be wrong."""
+    """A tenant who sees devices but nobody else's claims would take the locked eth1 for clean."""
     devices_only = [
         {
             "apiGroups": ["resource.k8s.io"],
@@ -156,41 +157,42 @@ def test_claims_and_pods_of_one_namespace_only(story: Story) -> None:
         "subjects": [{"kind": "ServiceAccount", "name": "tenant", "namespace": story.namespace}],
     }
     story.create(f"{RBAC}/namespaces/{story.namespace}/rolebindings", own)
-    eventually("view to list claims", lambda: command("locks", tenant)[0] == 0)
-
-    content = read("locks", tenant)
-    assert devices(story, content) == {"eth1": None, "eth2": None}
-    not_listed = {"SharingAffinityDriver": None, "DeviceTaintRule": None}
-    assert unseen(content) == {"ResourceClaim": story.namespace, **not_listed}
-    assert "theirs" not in json.dumps(content)
+    eventually("view to list claims", lambda: command("explain", tenant, "pod", "mine")[0] != 3)
+    assert command("locks", tenant)[:2] == command("capacity", tenant)[:2] == (3, "")
 
     # The pod's namespace is the kubeconfig's own.
-    content = read("explain", tenant, "pod", "mine")
-    assert content["devices"][0]["device"] == "eth1"
-    assert unseen(content) == {
-        "ResourceClaim": story.namespace,
-        "Pod": story.namespace,
-        "PersistentVolumeClaim": story.namespace,
-        "Node": None,
-        "PersistentVolume": None,
-        "Namespace": None,
-        "Service": story.namespace,
-        "PodDisruptionBudget": story.namespace,
-        "SharingAffinityNodeGroup": None,
-        **not_listed,
-    }
+    content = read("explain", tenant, "pod", "mine", code=1)
+    assert (content["reason"], content["node"], content["devices"]) == ("Unanswered", None, [])
+    assert unseen(content)["ResourceClaim"] == story.namespace
     code, _, said = command("explain", tenant, "pod", f"{story.elsewhere}/mine")
     assert code == 3
     assert "cannot list resourceclaims.resource.k8s.io, pods" in said
 
 
-def test_missing_permissions_are_reported_as_no_access(story: Story) -> None:
-    nobody = story.caller("nobody", role="view", within=story.namespace)
-    for argv in (("locks",), ("explain", "pod", "mine")):
-        code, out, said = command(argv[0], nobody, *argv[1:])
-        assert (code, out) == (3, "")
-        assert "resourceslices.resource.k8s.io" in said
-        assert "sharing-affinity-view" in said
+def test_no_command_gives_a_verdict_on_the_cluster_to_a_tenant(story: Story, tmp_path: Path) -> None:
+    tenant, file = story.caller("tenant", role="edit", within=story.namespace), tmp_path / "driver.json"
+    driver = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinityDriver"}
+    file.write_text(
+        json.dumps({**driver, "metadata": {"name": story.driver}, "spec": {"sharingAffinity": []}})
+    )
+    device = f"device {story.driver}/{story.there}/eth1"
+    for line in (
+        "locks",
+        "capacity",
+        "explain pods -A",
+        f"simulate --cluster -f {file}",
+        f"preflight -f {file}",
+        f"drain {device} --dry-run",
+        f"uncordon {device}",
+        f"extractors status --driver {story.driver}",
+        "cleanup",
+    ):
+        done = operator.command(tenant, *line.split())
+        assert (done.returncode, done.stdout) == (3, ""), (line, done.stderr)
+    for name, expected, says in (("doctor", 3, "almost nothing could"), ("preflight", 1, "do not allow")):
+        code, out, said = command(name, tenant, "-o", "json")
+        assert (code, json.loads(out)["healthy"]) == (expected, False), out
+        assert says in said
 
 
 def test_a_pod_that_waits_and_one_that_is_not_there(story: Story) -> None:

@@ -21,7 +21,6 @@ from harness.operator import (
     install,
     running,
 )
-from harness.shell import shell
 
 from e2e.errors import ApiError
 from e2e.product import LEASE, ROOT
@@ -86,7 +85,9 @@ def test_explain_has_the_leaders_settings_and_notices_its_end(kubeconfig, site):
         operator.kill()
     eventually("explain to notice", lambda: said() == (1, "OperatorUnavailable", {"NO_LEADER"}))
     assert "no operator leads" in command(viewer, "explain", "pod", "pod").stdout
-    assert said("--lease=", "--scheduler-names=other") == (0, "Allocatable", set())
+    alone = ("--lease=", "--scheduler-names=other")
+    assert explain(site.cluster.kubeconfig, site.namespace, "pod", *alone) == (0, "Allocatable", set())
+    assert said(*alone)[0] == 3, "whether the pod fits depends on nodes"
 
 
 def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
@@ -107,7 +108,7 @@ def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
         assert "leads, but allocates nothing: no allocation can be written" in found
 
 
-def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane, tmp_path):
+def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane):
     cluster = own_control_plane
     install(cluster)
     claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "spec": {}}
@@ -120,11 +121,8 @@ def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane, t
     with pytest.raises(ApiError, match="not found"):
         cluster.request("GET", LEASE)
 
-    (recipe,) = re.findall(
-        r"\[operator\]'\n(.*?)sharing-affinity run", (ROOT / "docs/install.md").read_text(), re.DOTALL
-    )
-    shell(cluster, recipe.replace("operator.kubeconfig", str(tmp_path / "config")))
-    with running(tmp_path / "config", *FLAGS):
+    (user,) = re.findall(r"--as (system:serviceaccount:\S+)", (ROOT / "docs/install.md").read_text())
+    with running(cluster.kubeconfig, "--as", user, *FLAGS):
         site = Site(cluster, "default")
         contend(site)
         assert site.allocation("holder")

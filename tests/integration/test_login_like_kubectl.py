@@ -19,6 +19,7 @@ from harness.login import certificates, clients
 from harness.login.endpoints import Endpoints
 
 from e2e import build, versions
+from sharing_affinity.cli import _access, make_parser
 
 pytestmark = pytest.mark.integration
 
@@ -229,11 +230,11 @@ def material(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def kubectl() -> Callable[[Case], subprocess.CompletedProcess[str]]:
+def kubectl() -> Callable[..., subprocess.CompletedProcess[str]]:
     (binaries,) = build.ensure(versions.kubernetes(versions.DEFAULT_MINOR))
 
-    def run(case: Case) -> subprocess.CompletedProcess[str]:
-        flags = [f"--kubeconfig={case.flag or ''}", f"--context={case.context or ''}"]
+    def run(case: Case, *more: str) -> subprocess.CompletedProcess[str]:
+        flags = [f"--kubeconfig={case.flag or ''}", f"--context={case.context or ''}", *more]
         # `get --raw` would drop the path of the server's URL.
         return subprocess.run(
             [binaries / "kubectl", "version", *flags], input="", capture_output=True, text=True, timeout=60
@@ -299,6 +300,26 @@ def test_we_arrive_as_kubectl_does(case: Case, kubectl: Any, endpoints: Endpoint
     for client in clients.ALL:
         client(case.flag, case.context)
         assert take_record(endpoints) == expected, client.__name__
+
+
+@pytest.mark.parametrize(
+    "flags",
+    ["--as=jörg", "--as=u --as-group=a,b --as-group=c --as-uid=1", "--as-group=c", "--as-uid=1", "--as="],
+)
+@pytest.mark.parametrize("case", [Case(), ACCEPTED["as with groups and uid"]], ids=["token", "as"])
+def test_flags_impersonate_as_in_kubectl(case: Case, flags: str, kubectl: Any, endpoints: Endpoints) -> None:
+    def send() -> None:
+        args = make_parser()[0].parse_args(["doctor", *flags.split()])
+        _access.ask(args, lambda client: client.request("GET", "/version"))
+
+    kubectl(case, *flags.split())
+    if endpoints.arrived:
+        expected = take_record(endpoints)
+        send()
+        assert take_record(endpoints) == expected
+    else:
+        with pytest.raises(clients.ERRORS, match="need --as"):
+            send()
 
 
 @pytest.mark.parametrize(("case", "message"), REFUSED.values(), ids=list(REFUSED))

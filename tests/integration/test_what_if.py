@@ -12,7 +12,7 @@ import pytest
 import yaml
 from harness.apps import autoscaler, template, workload
 from harness.faults import FaultProxy
-from harness.operator import SUBNET, Site, command, eventually, install, running
+from harness.operator import RBAC, SUBNET, Site, command, eventually, install, running
 
 from e2e import local
 from e2e.api import STRATEGIC_PATCH
@@ -48,6 +48,12 @@ class Stage(Site):
         super().__init__(cluster, namespace)
         self.file, self.folder = folder / "new.yaml", folder
         self.admin = self.caller("admin", role="cluster-admin")
+
+    def limited(self, role):
+        """A caller with one of our roles, who may also list nodes."""
+        rules = self.cluster.request("GET", f"{RBAC}/clusterroles/sharing-affinity-{role}")["rules"]
+        nodes = {"apiGroups": [""], "resources": ["nodes"], "verbs": ["list"]}
+        return self.caller(f"only-{role}", rules=[*rules, nodes])
 
     def templates(self, *subnets):
         return [template(subnet, self.claim_spec(subnet)) for subnet in subnets]
@@ -249,15 +255,26 @@ def test_what_apply_keeps(stage):
 
 def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):
     stage.publish(stage.node("a"), ["eth1"])
-    caller = stage.caller("viewer", role="sharing-affinity-view")
+    caller = stage.limited("view")
 
     content, warnings = stage.predict(*stage.templates("blue"), workload("Job", "job", "blue"), caller=caller)
 
     assert [pod["node"] for pod in content["pods"] if pod["namespace"] == stage.namespace] == [
         f"a-{stage.tag}"
     ]
-    assert "cannot list Nodes" in warnings
     assert "cannot list jobs.batch" in warnings
+
+    def refusal(who):
+        done = command(who, "simulate", "--cluster", "-f", stage.file)
+        assert (done.returncode, done.stdout) == (3, "")
+        return done.stderr
+
+    assert "cannot list nodes" in refusal(stage.caller("viewer", role="sharing-affinity-view"))
+    volumes = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    stage.file.write_text(
+        yaml.safe_dump_all([*stage.templates("blue"), workload("Job", "job", "blue", volumes)])
+    )
+    assert "cannot list persistentvolumes" in refusal(caller)
 
 
 def test_the_table_has_only_what_the_pending_pods_use_and_the_flag_sets_the_namespace(stage):
@@ -302,7 +319,7 @@ def test_a_runtime_class_of_the_cluster(stage):
     assert {pod["spec"].get("nodeName") for pod in stage.pods()} == {chosen, None}
     assert warnings.count("the API server refuses the pod") == 3
     for role, listed in (("view", False), ("admin", True)):
-        caller = stage.caller(f"only-{role}", role=f"sharing-affinity-{role}")
+        caller = stage.limited(role)
         _, warnings = stage.predict(workload("Job", "job", "blue", use), caller=caller)
         assert ("cannot list runtimeclasses.node.k8s.io" not in warnings) == listed
         assert (f"RuntimeClass {stage.namespace} is not known" not in warnings) == listed
@@ -352,6 +369,6 @@ def test_the_bounds_of_autoscalers(stage):
     # The autoscaler is only in the cluster.
     assert stage.play(workload("Deployment", "off", "blue", replicas=1)) == ({("off", True): 2}, ["blue"], "")
     for role, listed in (("view", False), ("admin", True)):
-        caller = stage.caller(f"only-{role}", role=f"sharing-affinity-{role}")
+        caller = stage.limited(role)
         _, warnings = stage.predict(workload("Deployment", "off", "blue"), caller=caller)
         assert ("cannot list horizontalpodautoscalers.autoscaling" not in warnings) == listed

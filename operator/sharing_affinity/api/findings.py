@@ -20,6 +20,8 @@ LISTED: Final = 8
 """Maximum number of reasons in a message."""
 LENGTH: Final = 300
 """Maximum length of a reason in a message."""
+DETAILS: Final = " For details run `kubectl sharing-affinity explain pod NAME`."
+"""The end of a message that sums up several nodes."""
 _BEFORE_CORRECTIONS: Final = 400
 """Maximum length of all reasons if corrections follow, because Events are cut at 1,000 bytes."""
 
@@ -125,6 +127,12 @@ class Cause(Enum):
         "operator {leader} leads, but allocates nothing: {problem}",
         "wait a moment; if this lasts, read the operator's log",
         Actor.ADMINISTRATOR,
+    )
+    UNANSWERED = (
+        "the operator has reported nothing about the pod",
+        "wait a minute, and check the claim's DeviceClass and selectors; if its devices have sharing "
+        "affinity, ask an administrator to run `sharing-affinity doctor`",
+        Actor.OWNER,
     )
     ALLOCATED = (
         "all claims of the pod are allocated, so kube-scheduler places it",

@@ -18,6 +18,10 @@ class Finding:
     remedy: str = ""
 
 
+class Denied(Finding):
+    """A check that the caller's permissions did not allow."""
+
+
 async def seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
     """The findings of one check, or that the caller may not see what it needs."""
     from sharing_affinity.runtime.kube.errors import ApiError
@@ -27,4 +31,4 @@ async def seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
     except ApiError as error:
         if error.status != 403:
             raise
-        return [Finding(name, UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")]
+        return [Denied(name, UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")]

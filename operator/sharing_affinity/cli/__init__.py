@@ -40,7 +40,7 @@ examples:
   sharing-affinity capacity              free capacity, and missing nodes
   sharing-affinity help locks            all options of a command
 """
-_GLOBAL_FLAGS = ("--kubeconfig", "--context", "--namespace", "-n")
+_GLOBAL_FLAGS = ("--kubeconfig", "--context", "--as", "--as-group", "--as-uid", "--namespace", "-n")
 """The global flags of kubectl that commands have. Each has a value."""
 _WITHOUT_CLUSTER = ("completion", "eval", "help", "lint", "version")
 _OUT_OF_MEMORY = -1

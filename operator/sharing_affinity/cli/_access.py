@@ -6,10 +6,11 @@ import argparse
 import asyncio
 import re
 import sys
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sharing_affinity.api.names import VIEW_ROLE
+from sharing_affinity.cli._arguments import impersonation
 from sharing_affinity.command_errors import NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
@@ -20,11 +21,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _MEANS: Final = {
-    "ResourceClaim": "devices may be locked or used by claims that are not counted here",
-    "Pod": "nodes may be fuller than counted here, and pods there may repel this one, or have closed devices",
     "Node": "nodes are those that slices name; their labels, taints and free resources are not considered",
-    "DeviceTaintRule": "taints and fences that rules put on devices are not considered",
-    "SharingAffinityDriver": "drivers that publish no affinity keys themselves are taken to have none",
     "SharingAffinityNodeGroup": "nodes that an autoscaler could add are not considered",
     "PersistentVolume": "the node affinity of volumes is not considered",
     "PersistentVolumeClaim": "the node affinity of volumes is not considered",
@@ -41,6 +38,8 @@ _MEANS: Final = {
 }
 STAYING: Final = "their pods are taken to stay on their devices"
 """What it means if workloads or their templates cannot be read."""
+ADMIN_ROLE: Final = "sharing-affinity-admin"
+IN_ONE_NAMESPACE: Final = "With rights in one namespace, run `sharing-affinity explain pods -n NAMESPACE`"
 
 
 def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
@@ -55,7 +54,7 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     from sharing_affinity.runtime.process import logs
 
     async def run() -> T:
-        async with CommandClient(Login(args.kubeconfig, args.context)) as client:
+        async with CommandClient(Login(args.kubeconfig, args.context, impersonation(args))) as client:
             return await work(client)
 
     logs.configure("text", "error")
@@ -65,14 +64,14 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
         raise CommandError(str(error), NO_ACCESS) from error
 
 
-def require(sight: Sight, kinds: Iterable[Kind]) -> None:
-    """Raise `CommandError` if the caller may not see one of these kinds, and the command cannot work without
-    it."""
-    unseen = {kind.kind for kind in sight.unseen if not kind.within}
-    missing = [kind for kind in kinds if kind.kind in unseen]
-    if missing:
-        named = ", ".join(kind.resource for kind in missing)
-        raise CommandError(f"cannot list {named}: permission denied; bind ClusterRole {VIEW_ROLE}", NO_ACCESS)
+def require(unseen: Iterable[Kind], needed: Collection[str], role: str = VIEW_ROLE) -> None:
+    """Raise `CommandError` unless the caller may list all objects of the ``needed`` kinds."""
+    if missing := ", ".join(kind.resource for kind in unseen if kind.kind in needed):
+        raise CommandError(
+            f"cannot list {missing} in the whole cluster: permission denied. Ask an administrator who has "
+            f"ClusterRole {role}, which shows all namespaces. {IN_ONE_NAMESPACE}",
+            NO_ACCESS,
+        )
 
 
 def as_json(sight: Sight) -> list[dict[str, Any]]:

@@ -22,6 +22,17 @@ def add_cluster(parser: argparse.ArgumentParser) -> None:
     group.add_argument(
         "--context", metavar="NAME", help="context of the kubeconfig (default: the current one)"
     )
+    group.add_argument("--as", dest="as_user", metavar="USER", help="user or ServiceAccount to impersonate")
+    group.add_argument(
+        "--as-group", action="append", metavar="GROUP", help="group to impersonate (repeatable)"
+    )
+    group.add_argument("--as-uid", metavar="UID", help="UID to impersonate")
+
+
+def impersonation(args: argparse.Namespace) -> dict[str, Any]:
+    """The fields of the kubeconfig's user that the flags of `add_cluster` replace."""
+    flags = {"as": "as_user", "as-groups": "as_group", "as-uid": "as_uid"}
+    return {field: value for field, flag in flags.items() if (value := vars(args).get(flag))}
 
 
 def add_files(parser: argparse.ArgumentParser, what: str, required: bool = True) -> None:

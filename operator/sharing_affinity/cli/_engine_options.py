@@ -10,10 +10,17 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
     """The engine's options: the flags, over those ``learnt`` from an operator. Offline, nothing waits."""
     from dataclasses import replace
 
+    from sharing_affinity.engine import Options
+
+    ranked = vars(args).get("output") == "wide"
+    return replace(learnt or Options(fence_settle=0.0), **given_options(args), ranked=ranked)
+
+
+def given_options(args: argparse.Namespace) -> dict[str, Any]:
+    """The options that flags set."""
     from sharing_affinity.api.gates import parse_gates
     from sharing_affinity.cli import _preemption
     from sharing_affinity.cli._arguments import scoring_options
-    from sharing_affinity.engine import Options
     from sharing_affinity.manifests.documents import InputError
 
     try:
@@ -28,6 +35,4 @@ def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
         given["rule_fences"] = True
     if version := vars(args).get("kubernetes_version"):
         given["kubernetes_version"] = version
-    given |= scoring_options(args) | _preemption.options(args)
-    given["ranked"] = vars(args).get("output") == "wide"
-    return replace(learnt or Options(fence_settle=0.0), **given)
+    return given | scoring_options(args) | _preemption.options(args)

@@ -24,7 +24,7 @@ _WORKLOADS: Final = {
 """The API group and the short name of each kind."""
 KIND_WORDS: Final = ("pod", *(kind.lower() for kind in _WORKLOADS))
 _FILE_FLAGS: Final = ("-f", "--filename")
-_BEFORE_ANY_WORD: Final = ("-k", "--kustomize", "-l", "--selector", "-n", "--namespace")
+_BEFORE_ANY_WORD: Final = ("-k", "--kustomize", "-l", "--selector", "-n", "--namespace", "--as", "--as-group")
 
 
 class Target(NamedTuple):

@@ -10,36 +10,49 @@ from typing import Any
 from sharing_affinity.api import parse_pod
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
+from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.inspection import kueue, leadership, offline, workloads
+from sharing_affinity.inspection import kueue, leadership, offline, partial_view, workloads
 from sharing_affinity.inspection.offline import Simulation
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
 
 
 async def load(
-    client: Client, namespace: str, args: argparse.Namespace
+    client: Client, namespace: str, args: argparse.Namespace, *, whole: bool = True
 ) -> tuple[str, Simulation, list[dict[str, Any]]]:
     """Read everything the operator looks at. Returns the namespace, the state, and what the caller may not
-    list."""
+    list. Unless the ``whole`` cluster is needed, the pods and claims of the namespace are enough."""
     namespace = namespace or await client.login.namespace()
     # The leader first: to find out that it was killed takes seconds, and the objects have to be fresh.
     leader = await leadership.find(client, args.lease, quick=True)
     sight = await snapshot.look(client, kinds.FEEDS, namespace)
-    _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
+    if whole:
+        _access.require(sight.unseen, partial_view.FOR_DEVICES)
+    elif denied := ", ".join(kind.resource for kind in (kinds.CLAIMS, kinds.PODS) if kind in sight.unseen):
+        problem = f'cannot list {denied} in namespace "{namespace}": permission denied'
+        raise CommandError(f"{problem}; use -n with a namespace in which you have the role view", NO_ACCESS)
+    unseen = {kind.kind for kind in sight.unseen}
     if leader is None and args.lease != "":
-        print(
-            "warning: cannot read the operator's Lease: its state and settings are unknown", file=sys.stderr
-        )
+        unseen.add(partial_view.SETTINGS)
+        if unseen.isdisjoint(partial_view.FOR_DEVICES):
+            print(f"warning: {leadership.UNREAD}", file=sys.stderr)
+    slices = (raw["spec"] for raw in sight.objects if raw["kind"] == kinds.SLICES.kind)
+    if kinds.NODES in sight.unseen and not all(
+        spec.get("nodeName") or spec.get("allNodes") for spec in slices
+    ):
+        unseen.add(kinds.SLICES.kind)  # only the labels of nodes say where these devices are
     learnt = leader.options if leader else None
     if leader and learnt and not leader.leads:
         learnt = replace(learnt, fence_settle=0.0)  # nobody waits for a taint
     learnt = await leadership.for_server(client, learnt or Options(fence_settle=0.0))
     nodes = offline.nodes_of_slices(sight.objects) if kinds.NODES in sight.unseen else []
     simulation = of_objects([*sight.objects, *nodes], options_of(args, learnt), client.server_time)
+    simulation.unseen = frozenset(unseen)
     simulation.outage = leadership.outage(leader)
     simulation.repacked = leader.repacked if leader and leader.options and leader.options.repack else None
-    sight = replace(sight, unseen=(*sight.unseen, *await workloads.read(client, simulation)))
+    if partial_view.can_decide(unseen):
+        sight = replace(sight, unseen=(*sight.unseen, *await workloads.read(client, simulation)))
     return namespace, simulation, _access.as_json(sight)
 
 
@@ -54,6 +67,9 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
             print(f"warning: ignored: {problem}", file=sys.stderr)
         elif raw["kind"] == "Pod":
             simulation.add(pod := parse_pod(raw))
+            conditions = (raw.get("status") or {}).get("conditions") or ()
+            if false := {one["type"]: one for one in conditions if one.get("status") == "False"}:
+                simulation.conditions[pod.key] = false
             if kueue.has_topology(raw):
                 simulation.in_topology.add(pod.key)
         elif raw["kind"] == "ResourceClaim":

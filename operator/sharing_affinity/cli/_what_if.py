@@ -12,9 +12,10 @@ from sharing_affinity.api import parse_class, parse_pod
 from sharing_affinity.api.unseen import marker
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
+from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.workloads.reader import lineage_of
-from sharing_affinity.inspection import leadership, offline
+from sharing_affinity.inspection import leadership, offline, partial_view
 from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
 from sharing_affinity.manifests.inventory import identity_of
@@ -56,16 +57,14 @@ def _namespace(document: Document, default: str) -> str:
 async def _load(client: Client, documents: Sequence[Document], args: argparse.Namespace) -> Simulation:
     namespace = args.namespace or await client.login.namespace()
     leader = await leadership.find(client, args.lease, quick=True)
-    if leader is None and args.lease != "":
-        warn(["cannot read the operator's Lease: its state and settings are unknown"])
     # The answer is the state after all waiting.
     learnt = replace((leader.options if leader else None) or Options(), fence_settle=0.0)
     options = options_of(args, await leadership.for_server(client, learnt))
     sight = await snapshot.look(client, kinds.ESSENTIAL, namespace)
-    _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLASSES, kinds.CLAIMS, kinds.PODS))
+    _access.require(sight.unseen, {*partial_view.FOR_DEVICES, kinds.NODES.kind}, _access.ADMIN_ROLE)
+    if leader is None and args.lease != "":
+        raise CommandError(leadership.UNREAD, NO_ACCESS)
     stored, unseen = sight.objects, list(sight.unseen)
-    if kinds.NODES in unseen:
-        stored += offline.nodes_of_slices(stored)
     further = [
         *kinds.ADVISORY,
         kinds.TEMPLATES,
@@ -84,6 +83,10 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         stored += await _controllers(client, stored)
     unlisted = {kind.kind for kind in unseen}
     simulation = offline.build(documents, options, namespace, stored, client.server_time, unlisted)
+    coming = valid(
+        parse_pod, (raw for one in (*simulation.rollouts, *simulation.unapplied) for raw in one.new)
+    )
+    _access.require(unseen, partial_view.for_placing(*simulation.pods.values(), *coming), _access.ADMIN_ROLE)
     warn(simulation.warnings)
     _access.warn(_access.as_json(replace(sight, unseen=tuple(k for k in unseen if k.kind not in _MEANS))))
     warn(dict.fromkeys(f"cannot list {k.resource}: {_MEANS[k.kind]}" for k in unseen if k.kind in _MEANS))

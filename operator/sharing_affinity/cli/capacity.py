@@ -35,8 +35,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser.add_argument(
         "-n",
         "--namespace",
-        help="namespace to read claims and pods from if you may not list all; with -f, that of objects that "
-        "name none",
+        help="with -f, the namespace of objects that name none",
     )
     _arguments.add_output(parser, wide="shows all locks, and all pods of a drain")
     simulate.add_cluster_or_files(parser)
@@ -86,7 +85,7 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli import _access, _live, simulate
-    from sharing_affinity.inspection import capacity, foresight, offline
+    from sharing_affinity.inspection import capacity, foresight, offline, partial_view
     from sharing_affinity.manifests.documents import warn
 
     simulate.options_of(args)  # a wrong flag needs no cluster
@@ -94,8 +93,11 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     _access.warn(unseen)
     warn([simulation.outage.sentence] if simulation.outage else [])
     engine = simulation.engine
-    # Before the decisions: they may never come true, if no operator leads or the caller cannot see nodes.
+    # Before the decisions: they may never come true, if no operator leads.
     devices = engine.device_uses(engine.affinity_pools())
+    if simulation.unseen & {partial_view.SETTINGS, *partial_view.for_placing(*simulation.pods.values())}:
+        warn([f"waiting pods and drains are left out; they need ClusterRole {_access.ADMIN_ROLE}"])
+        return {**capacity.devices_only(simulation, devices), "unseen": unseen}
     foresight.check_stored(simulation)
     offline.settle(simulation)
     return {**capacity.report(simulation, devices), "unseen": unseen}

@@ -13,7 +13,8 @@ examples:
   sharing-affinity doctor --driver nic.example.com
   sharing-affinity doctor --driver nic.example.com --service-account drivers/nic
 
-Exit code: 0 if nothing is wrong, 1 if something is.
+Exit code: 0 if nothing is wrong, 1 if something is, 3 if your permissions allow
+almost no check.
 """
 
 
@@ -46,6 +47,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 no problems, 1 problems, 3 no access to the cluster."""
     from sharing_affinity.checks.doctor import cluster
+    from sharing_affinity.checks.verdicts import UNKNOWN, Denied
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.command_errors import CommandError
@@ -55,4 +57,12 @@ def run(args: argparse.Namespace) -> int:
     findings = _access.ask(
         args, lambda client: cluster.check(client, args.driver, args.service_account, args.lease)
     )
+    if any(isinstance(finding, Denied) and finding.check == "drivers" for finding in findings):
+        unknown = sum(finding.verdict == UNKNOWN for finding in findings)
+        gap = (
+            f"almost nothing could be checked with your permissions ({unknown} of {len(findings)} results "
+            "are unknown), so this does not show that sharing affinity works. Ask an administrator who has "
+            f"ClusterRole {_access.ADMIN_ROLE}. {_access.IN_ONE_NAMESPACE}"
+        )
+        check_results.show_partial(findings, args.output, gap)
     return check_results.show(findings, args.output)

@@ -1,7 +1,7 @@
 """``sharing-affinity explain``: why a pod or the pods of a workload are pending, with equal reasons folded.
 
-Against a cluster it asks with the caller's own rights, and says what it could not see and what that means for
-the answer.
+Against a cluster it asks with the caller's own rights. If these are too few for a decision, it shows the
+operator's answer.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sharing_affinity.cli import _explain_target
-from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 
 if TYPE_CHECKING:
@@ -28,6 +28,7 @@ KINDS = _explain_target.POD_WORDS
 _FOR_PROGRAMS = ("json", "yaml")
 _SUGGESTIONS = 10
 """A table of pods has suggestions only for this many, by priority. Each costs a search for victims."""
+_REPORTED = "the answer is read from the pod, its claims and Events"
 _EPILOG = """\
 examples:
   sharing-affinity explain pod web-0            also: pod/web-0, po web-0
@@ -51,7 +52,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
         "can do it. If the pod could be placed now, show the devices that it would get. With files, explain "
         "the outcome of simulate. In a cluster, the flags for decisions default to the settings of the "
-        "leading operator. For a workload or a selector, pods with equal answers are grouped.",
+        "leading operator. For a workload or a selector, pods with equal answers are grouped. With rights in "
+        "only one namespace, show the operator's own answer from the pod, its claims and Events.",
         epilog=_EPILOG,
     )
     target = parser.add_argument(
@@ -122,7 +124,7 @@ def _question(target: Target, workload: Subject | None, args: argparse.Namespace
 def run(args: argparse.Namespace) -> int:
     """0: placed or placeable; 1: not; 2: not found, or bad files; 3: no access to the cluster."""
     from sharing_affinity.cli import _access
-    from sharing_affinity.inspection import foresight
+    from sharing_affinity.inspection import foresight, partial_view
     from sharing_affinity.inspection.explanation import finding_fields, is_fine
 
     target = _explain_target.parse(args.target)
@@ -136,18 +138,28 @@ def run(args: argparse.Namespace) -> int:
         question, simulation = _of_files(target, args)
     else:
         question, simulation, unseen = _access.ask(args, lambda client: _of_cluster(client, target, args))
-        if args.lock_preemption or args.repack:
+        if (args.lock_preemption or args.repack) and partial_view.can_decide(simulation.unseen):
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
     if question.workload or question.selector:
         answers, is_whole = _explain_groups(simulation, question, unseen, args.output)
     else:
         explain = _explain_pod if question.pod else _explain_pending
         answers, is_whole = explain(simulation, question, unseen, args.output), True
-    _access.warn(unseen)
+    _access.warn(entry for entry in unseen if entry["means"] != _REPORTED)
+    if any("reported" in answer for answer in answers):
+        print(f"note: you may not read the whole cluster, so {_REPORTED}", file=sys.stderr)
+        if _asks_what_if(args):
+            raise CommandError(f"flags for decisions need ClusterRole {_access.ADMIN_ROLE}", NO_ACCESS)
     shown = [answer["finding"] for answer in answers] if target.name or question.selector else []
     if simulation.outage and finding_fields(simulation.outage) not in shown:
         print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
     return GOOD if is_whole and all(map(is_fine, answers)) else FINDINGS
+
+
+def _asks_what_if(args: argparse.Namespace) -> bool:
+    from sharing_affinity.cli._engine_options import given_options
+
+    return bool(given_options(args))
 
 
 def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON], form: str) -> list[JSON]:
@@ -238,10 +250,19 @@ async def _of_cluster(
     """Read the cluster, and why the pods in question lack claims or do not start."""
     from sharing_affinity.api.controllers import Ref
     from sharing_affinity.cli import _access, _live
-    from sharing_affinity.inspection import claim_creation, failed_starts, workload_pods
+    from sharing_affinity.inspection import (
+        claim_creation,
+        failed_starts,
+        partial_view,
+        reported,
+        workload_pods,
+    )
     from sharing_affinity.runtime.kube.snapshot import Sight
 
-    namespace, simulation, unseen = await _live.load(client, target.namespace, args)
+    whole = args.all_namespaces and not target.name
+    namespace, simulation, unseen = await _live.load(client, target.namespace, args, whole=whole)
+    if not partial_view.can_decide(simulation.unseen):
+        unseen = [entry | {"means": _REPORTED} for entry in unseen]
     target, workload = target._replace(namespace=namespace), None
     if target.kind != "Pod":
         workload = await workload_pods.in_cluster(client, simulation, Ref(*target))
@@ -250,6 +271,8 @@ async def _of_cluster(
             unseen.append({"kind": target.kind, "namespace": None, "means": means})
     question = _question(target, workload, args)
     pods = question.pods(simulation)
+    if simulation.unseen:
+        await reported.read(client, simulation, pods)
     if not await claim_creation.read(client, simulation, pods):
         unseen += _access.as_json(Sight([], (), (claim_creation.EVENTS,)))
     if not await failed_starts.read(client, simulation, pods):

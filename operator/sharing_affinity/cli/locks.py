@@ -42,7 +42,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     add = parser.add_argument
     add("--pool", metavar="[DRIVER/]POOL", help="show only this pool")
     scope = parser.add_mutually_exclusive_group()
-    scope.add_argument("-n", "--namespace", help="namespace to read claims from if you may not list all")
+    scope.add_argument("-n", "--namespace", help="namespace to read pods from if you may not list all")
     scope.add_argument("-A", "--all-namespaces", action="store_true", help="read all claims (the default)")
     add(
         "-w",
@@ -87,7 +87,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     from sharing_affinity.cli import _access, _pending_pods
     from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.inspection import leadership
-    from sharing_affinity.runtime.kube import kinds, snapshot
+    from sharing_affinity.runtime.kube import snapshot
 
     options = await leadership.options(client)
     version = args.kubernetes_version or options.kubernetes_version
@@ -95,8 +95,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     engine = Engine(replace(options, rule_fences=fences, kubernetes_version=version))
     namespace = args.namespace or await client.login.namespace()
     sight = await snapshot.look(client, snapshot.LOCK_KINDS, namespace)
-    _access.require(sight, (kinds.SLICES, kinds.METADATA, kinds.CLAIMS))
-    unseen = _access.as_json(sight)
+    _access.require(sight.unseen, [kind.kind for kind in snapshot.LOCK_KINDS])
     for raw in sight.objects:
         engine.observe(Applied(raw), time.time())
     snapshot.settle(engine)
@@ -109,7 +108,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
         table = pods.mark(locks)
         if (content := [as_json(pool, pods.unstarted) for pool in table]) != shown:
             shown = content
-            show(table, unseen + pods.unseen, args, pods.unstarted)
+            show(table, pods.unseen, args, pods.unstarted)
 
     async def follow_locks() -> None:
         nonlocal locks
@@ -118,7 +117,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
             show_changes()
 
     show_changes()
-    _access.warn(unseen + pods.unseen)
+    _access.warn(pods.unseen)
     if args.watch:
         await asyncio.gather(follow_locks(), pods.follow(show_changes))
 

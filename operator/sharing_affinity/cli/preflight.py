@@ -80,12 +80,17 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
+    from sharing_affinity.checks.verdicts import Denied
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
 
     checks = [_install(args)] if args.manifests or not args.filename else []
     checks += [_adoption(args)] if args.filename else []
     findings = [finding for check in checks for finding in _access.ask(args, check)]
+    if denied := ", ".join(dict.fromkeys(f.check for f in findings if isinstance(f, Denied))):
+        check_results.show_partial(
+            findings, args.output, f"your permissions do not allow these checks: {denied}"
+        )
     return check_results.show(findings, args.output)
 
 

@@ -210,7 +210,7 @@ def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
     from sharing_affinity.api.gates import parse_gates
     from sharing_affinity.api.placeholders import Placeholders
-    from sharing_affinity.cli import _preemption
+    from sharing_affinity.cli import _arguments, _preemption
     from sharing_affinity.cli._arguments import scoring_options
     from sharing_affinity.engine import Options
     from sharing_affinity.runtime.leader.lease import Timing
@@ -241,6 +241,7 @@ def run(args: argparse.Namespace) -> int:
             ),
             kubeconfig=args.kubeconfig,
             context=args.context,
+            impersonation=_arguments.impersonation(args),
             namespace=args.namespace or own_namespace(),
             lease_name=args.lease_name,
             identity=args.identity or "",

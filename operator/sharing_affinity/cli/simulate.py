@@ -107,7 +107,7 @@ def run(args: argparse.Namespace) -> int:
 
         simulation = _what_if.load(args)
     else:
-        if args.context or args.kubeconfig:
+        if args.context or args.kubeconfig or _arguments.impersonation(args):
             warn(["no cluster is read without --cluster"])
         simulation = load_files(args, options_of(args))
     foresight.check_stored(simulation)

@@ -72,6 +72,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Run the webhook. Exit codes: 2 port in use, 3 no access, 1 failure."""
+    from sharing_affinity.cli import _arguments
     from sharing_affinity.cli.run import allow_any_user, own_namespace
     from sharing_affinity.runtime.kube.client import AccessError
     from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
@@ -81,6 +82,7 @@ def run(args: argparse.Namespace) -> int:
     settings = app.Settings(
         kubeconfig=args.kubeconfig,
         context=args.context,
+        impersonation=_arguments.impersonation(args),
         namespace=args.namespace or own_namespace(),
         listen=args.listen,
         http=args.http,

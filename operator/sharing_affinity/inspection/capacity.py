@@ -50,6 +50,16 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     return {"drivers": drivers, "fittingPods": placed, "drainsComplete": complete, **won}
 
 
+def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    """As `report`, without all that needs a decision."""
+    empty = {"waiting": [], "scaleUp": {"nodes": 0, "pods": 0}, "drains": [], "repacking": _won(0, 0)}
+    drivers = []
+    for name in sorted({driver for driver, _ in simulation.engine.affinity_pools()}):
+        own = [device for device in devices if device.id[0] == name]
+        drivers.append({"driver": name, **_devices(own), **_never_started(simulation, own), **empty})
+    return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
+
+
 def _won(devices: int, moves: int) -> JSON:
     return {"devices": devices, "moves": moves}
 

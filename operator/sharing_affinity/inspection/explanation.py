@@ -19,13 +19,14 @@ from sharing_affinity.inspection import (
     missing_keys,
     odd_holders,
     offline,
+    partial_view,
     preemption,
+    reported,
     unstarted_holders,
 )
+from sharing_affinity.inspection.reported import OUTAGE as OUTAGE
 from sharing_affinity.inspection.simulation import Simulation, elsewhere
 
-OUTAGE = "OperatorUnavailable"
-"""The reason of a pod that would get devices if the operator worked."""
 _REPAIRED = 60.0
 """Seconds after which the operator surely looks at bound pods without an allocation."""
 
@@ -36,6 +37,7 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
 
     `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
     ``brief`` is far quicker: only some nodes have details, and there is no suggestion.
+    If the caller sees too little for a decision, the answer is what the cluster has reported.
     """
     pod = simulation.every_pod.get(key)
     if pod is None:
@@ -57,7 +59,26 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
         "rest": [],
         "unseen": [],
     }
-    placed = simulation.decisions.get(key)
+    if partial_view.can_decide(simulation.unseen):
+        decided = _decided(simulation, pod, dict(content), brief)
+        if partial_view.holds(decided, pod, simulation.unseen):
+            return decided
+    return content | _reported(simulation, pod) | {"reported": True}
+
+
+def _reported(simulation: Simulation, pod: Pod) -> dict[str, Any]:
+    if reported.is_settled(simulation, pod):
+        return _after_allocation(simulation, pod, None)
+    reason, finding, message = reported.why_waiting(simulation, pod)
+    content: dict[str, Any] = {"node": None, "reason": str(reason), "message": message}
+    if finding is not None:
+        content.update(message=finding.sentence, finding=finding_fields(finding))
+        content["finding"]["reason"] += _similar(simulation, pod, finding)
+    return content
+
+
+def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: bool) -> dict[str, Any]:
+    placed = simulation.decisions.get(key := pod.key)
     if key not in simulation.decisions and (binding := binding_conditions.unmet(simulation, pod)):
         return content | {
             "node": None,
@@ -148,7 +169,10 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
         )
         if misfit is not None:
             return {"node": None, "message": elsewhere(node), "finding": finding_fields(misfit)}
-    finding = odd_holders.mixed_with(engine, pod.key)
+    return _after_allocation(simulation, pod, odd_holders.mixed_with(engine, pod.key))
+
+
+def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
     if failure := failed_starts.failure(simulation, pod):
         return {"finding": finding_fields(finding or failure), "neverStarted": True}
     if finding is None and pod.phase == "Pending":

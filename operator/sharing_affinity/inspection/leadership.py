@@ -14,6 +14,10 @@ from sharing_affinity.runtime.kube.kinds import LEASES
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.leader_report import Leader
 
+UNREAD: Final = (
+    'cannot read the operator\'s Lease, so its state and settings are unknown; with --lease="", the flags of '
+    "this command count instead"
+)
 _NAME: Final = "sharing-affinity-operator"
 _NAMESPACE: Final = "sharing-affinity-system"
 _BINDING: Final = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{_NAME}"

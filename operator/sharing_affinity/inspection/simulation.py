@@ -91,6 +91,10 @@ class Simulation:
     """Why a kubelet has not prepared the devices of a pod, by its Events."""
     documents: Sequence[Document] = ()
     """The objects of the files as written, if there is no cluster."""
+    unseen: frozenset[str] = frozenset()
+    """The kinds of which the caller may not read all objects."""
+    conditions: dict[PodKey, dict[str, JSON]] = field(default_factory=dict)
+    """The conditions of a cluster's pods that are False, by type."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""

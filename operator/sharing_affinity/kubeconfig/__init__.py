@@ -7,6 +7,7 @@ is slow to import, so only a login imports it.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -29,15 +30,24 @@ __all__ = [
 SERVICE_ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
-def find(kubeconfig: str | None = None, context: str | None = None) -> Credentials:
-    """Find the credentials to use now. Raises `AccessError`."""
+def find(
+    kubeconfig: str | None = None, context: str | None = None, impersonation: Entry | None = None
+) -> Credentials:
+    """Find the credentials to use now. Raises `AccessError`.
+
+    ``impersonation`` replaces the fields ``as``, ``as-groups`` and ``as-uid`` of the user, one by one.
+    """
     from sharing_affinity.kubeconfig import loader
 
     try:
         if paths := files.locate(kubeconfig):
-            return loader.of_context(files.select(paths, context))
+            chosen = files.select(paths, context)
+            return loader.of_context(
+                replace(chosen, user=loader.with_flags(chosen.user, impersonation or {}))
+            )
         if context is None and (SERVICE_ACCOUNT / "token").exists():
-            return loader.of_pod(SERVICE_ACCOUNT)
+            headers = loader.impersonation(loader.with_flags({}, impersonation or {}))
+            return replace(loader.of_pod(SERVICE_ACCOUNT), impersonation=tuple(headers))
     except OSError as error:
         raise KubeconfigError(f"cannot read {error.filename}: {error.strerror}") from error
     raise AccessError("there is no ~/.kube/config; set --kubeconfig or $KUBECONFIG")

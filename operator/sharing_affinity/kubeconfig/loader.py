@@ -26,7 +26,7 @@ from kubernetes.config.incluster_config import InClusterConfigLoader
 from kubernetes.config.kube_config import KubeConfigLoader
 
 from sharing_affinity.kubeconfig import addresses, plugin, schema
-from sharing_affinity.kubeconfig.credentials import LIFETIME, Credentials, KubeconfigError, Tls
+from sharing_affinity.kubeconfig.credentials import LIFETIME, AccessError, Credentials, KubeconfigError, Tls
 from sharing_affinity.kubeconfig.files import Context, Entry
 
 TOKEN_FILE_LIFETIME: Final = 60.0
@@ -65,7 +65,7 @@ def of_context(context: Context) -> Credentials:
             server,
             proxy=addresses.proxy(server, cluster.get("proxy-url"), os.environ),
             namespace=context.namespace,
-            impersonation=tuple(_impersonation(user)),
+            impersonation=tuple(impersonation(user)),
         )
         if server.startswith("https:"):  # kubectl sends no credentials without TLS
             found = _authenticated(found, cluster, user)
@@ -154,7 +154,16 @@ def _oidc(provider: Entry) -> plugin.Issued:
     return plugin.Issued(token, b"", expires)
 
 
-def _impersonation(user: Entry) -> Iterator[tuple[str, str]]:
+def with_flags(user: Entry, flags: Entry) -> Entry:
+    """Apply the flags for impersonation. Raises `AccessError`, which blames them and not the kubeconfig."""
+    if flags and "as" not in {*user, *flags}:
+        raise AccessError("--as-group and --as-uid need --as")
+    if not all(value.isprintable() for _, value in impersonation(flags)):
+        raise AccessError("--as, --as-group and --as-uid cannot have a line break or a control character")
+    return {**user, **flags}
+
+
+def impersonation(user: Entry) -> Iterator[tuple[str, str]]:
     if "as" in user:
         yield "Impersonate-User", user["as"]
     if "as-uid" in user:

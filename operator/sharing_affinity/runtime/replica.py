@@ -113,13 +113,13 @@ class Replica:
         self._tasks: list[asyncio.Task[Any]] = []
         identity = settings.identity or unique_identity()
         random = Random()
-        self.login = Login(settings.kubeconfig, settings.context)
+        self.login = Login(settings.kubeconfig, settings.context, settings.impersonation)
         self.client = Client(self.login)
         loop = asyncio.get_running_loop()
         self.elector: Elector | Alone
         if settings.leader_elect:
             self.elector = Elector(
-                lambda: Client(Login(settings.kubeconfig, settings.context)),
+                lambda: Client(Login(settings.kubeconfig, settings.context, settings.impersonation)),
                 namespace=settings.namespace,
                 name=settings.lease_name,
                 identity=identity,

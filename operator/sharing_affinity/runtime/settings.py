@@ -3,7 +3,9 @@ same."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from sharing_affinity.api import names
 from sharing_affinity.api.placeholders import Placeholders
@@ -49,6 +51,8 @@ class Settings:
     strict_audit: bool = False
     #: Drivers that taint their own devices, and whose devices the API server refuses to other allocators.
     self_tainting_drivers: frozenset[str] = frozenset(names.EXAMPLE_DRIVERS)
+    #: The flags --as, --as-group and --as-uid, as the fields of a kubeconfig's user.
+    impersonation: Mapping[str, Any] = field(default_factory=dict, hash=False)
 
 
 _OLD_NAMES.serve(__name__)

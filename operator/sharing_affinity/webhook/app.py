@@ -12,7 +12,7 @@ import datetime
 import logging
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
@@ -60,6 +60,8 @@ class Settings:
     hosts: tuple[str, ...] = ()
     lifetime: float = 90 * 86400.0
     check: float = 60.0
+    #: The flags --as, --as-group and --as-uid, as the fields of a kubeconfig's user.
+    impersonation: Mapping[str, Any] = field(default_factory=dict, hash=False)
 
     @property
     def all_hosts(self) -> tuple[str, ...]:
@@ -74,7 +76,7 @@ class Admission:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.login = Login(settings.kubeconfig, settings.context)
+        self.login = Login(settings.kubeconfig, settings.context, settings.impersonation)
         self.client = Client(self.login)
         self.peers = Peers()
         self.environment = extraction.environment()

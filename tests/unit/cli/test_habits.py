@@ -266,7 +266,7 @@ def test_other_flags_before_the_command_are_those_of_the_command(cli):
     assert cli.run("-o", "json", "--context", "x", "lint", "-f", NIC) == cli.run(
         "lint", "-f", NIC, "-o", "json"
     )
-    assert "locks: unknown argument --as x" in cli.run("--as", "x", "locks")[2]
+    assert "locks: unknown argument --user x" in cli.run("--user", "x", "locks")[2]
     assert 'unknown command "lokcs"; did you mean "locks"?' in cli.run("--context", "x", "lokcs")[2]
 
 

@@ -22,7 +22,7 @@ _WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfiguratio
 def operator(leader: Leader | None) -> Iterator[Finding]:
     """Check that an operator allocates, and that it decides as this command does."""
     if leader is None:
-        remedy = f"bind ClusterRole {VIEW_ROLE}, or name the Lease with --lease"
+        remedy = f"ask an administrator who has ClusterRole {VIEW_ROLE}, or name the Lease with --lease"
         yield Finding("leader", UNKNOWN, "the operator's Lease was not read", remedy)
         return
     if outage := leadership.outage(leader):

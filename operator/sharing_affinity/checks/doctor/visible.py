@@ -59,5 +59,5 @@ class Visible:
     def gaps(self, check: str) -> list[Finding]:
         """Name what was refused, if anything."""
         found = f"not all was checked: cannot read {', '.join(self.unseen)}"
-        remedy = "bind ClusterRole sharing-affinity-admin"
+        remedy = "ask an administrator who has ClusterRole sharing-affinity-admin"
         return [Finding(check, UNKNOWN, found, remedy)] if self.unseen else []

@@ -13,7 +13,7 @@ from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding, seen
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Denied, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.adoption import class_changes
@@ -83,12 +83,12 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
     fences = await _fences(client, options) if proposal.drivers else []
     pods = (raw for raw in live if raw["kind"] == "Pod" and raw["spec"].get("resourceClaims"))
     controllers = await workloads.read(client, controllers_to_read(valid(parse_pod, pods)))
-    documents.warn(
-        f"cannot read {k.resource}: their pods are replayed as they are"
-        for k in workloads.unread(controllers)
-    )
+    unread = [
+        Denied("workloads", UNKNOWN, f"cannot read {kind.resource}: their pods are replayed as they are")
+        for kind in workloads.unread(controllers)
+    ]
     namespace = await client.login.namespace()
-    return [*fences, *conversion, *findings(live, proposal, options, namespace, controllers)]
+    return [*fences, *conversion, *unread, *findings(live, proposal, options, namespace, controllers)]
 
 
 async def _fences(client: Client, options: Options) -> list[Finding]:

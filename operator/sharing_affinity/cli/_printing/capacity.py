@@ -31,7 +31,8 @@ def show(content: JSON, *, wide: bool) -> None:
         _show_locks(driver["locks"], wide)
         if "neverStarted" in driver:
             _show_never_started(driver["neverStarted"], wide)
-        _show_waiting(driver)
+        if "devicesOnly" not in content:
+            _show_waiting(driver)
         _show_drains(driver["drains"], wide)
         if (could := driver["repacking"])["devices"]:
             print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
@@ -39,7 +40,7 @@ def show(content: JSON, *, wide: bool) -> None:
         print(f"Under this leader, repacking has freed {won['devices']} device(s) by {won['moves']} move(s).")
     if content["fittingPods"]:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
-    if not content["drainsComplete"]:
+    if not content["drainsComplete"] and "devicesOnly" not in content:
         print("The search for drains stopped at its limit; further drains may free more devices.")
     print(formats.wrap(_LEGEND))
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict
-from typing import Final
+from typing import Final, NoReturn
 
 from sharing_affinity.checks.verdicts import WRONG, Finding
 from sharing_affinity.cli._printing import formats
-from sharing_affinity.command_errors import FINDINGS, GOOD
+from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 _OTHER_COLUMNS: Final = 50
 
@@ -28,3 +28,10 @@ def show(findings: Sequence[Finding], output: str, *, finished: bool = True) -> 
         rows = [(finding.verdict, finding.check, finding.found, finding.remedy) for finding in findings]
         formats.table("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
     return GOOD if healthy else FINDINGS
+
+
+def show_partial(findings: Sequence[Finding], output: str, gap: str) -> NoReturn:
+    """Print findings that are too few for a verdict, and end with the ``gap``."""
+    show(findings, output, finished=False)
+    sys.stdout.flush()
+    raise CommandError(gap, FINDINGS if any(finding.verdict == WRONG for finding in findings) else NO_ACCESS)

@@ -54,7 +54,9 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         return
     nodes, rest = content["nodes"], content["rest"]
     message = finding["reason"] if finding else content["message"]
-    if nodes or rest:
+    if finding and "reported" in content:
+        message = _text(finding)
+    elif nodes or rest:
         message = f"0 of {len(nodes) + sum(entry['nodes'] for entry in rest)} nodes fit"
         message += f"; also, {finding['reason']}" if finding else ""
     elif content["reason"] == "AlreadyAllocated":

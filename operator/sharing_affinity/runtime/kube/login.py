@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass, field
 
 from sharing_affinity import kubeconfig as kubeconfig_file
-from sharing_affinity.kubeconfig import AccessError
+from sharing_affinity.kubeconfig import AccessError, Entry
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,8 +27,10 @@ class Login:
     file or a credential plugin.
     """
 
-    def __init__(self, kubeconfig: str | None = None, context: str | None = None) -> None:
-        self.kubeconfig, self.context = kubeconfig, context
+    def __init__(
+        self, kubeconfig: str | None = None, context: str | None = None, impersonation: Entry | None = None
+    ) -> None:
+        self.kubeconfig, self.context, self.impersonation = kubeconfig, context, impersonation
         self._current: Credentials | None = None
         self._read_at = 0.0
         self._lock = asyncio.Lock()
@@ -61,7 +63,7 @@ class Login:
         # next request takes its result.
         if self._finding is None:
             self._finding = asyncio.create_task(
-                asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context)
+                asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context, self.impersonation)
             )
         await asyncio.wait([self._finding])
         finished, self._finding = self._finding, None

@@ -139,7 +139,8 @@ async def look(client: Client, kinds: Iterable[Kind], namespace: str, fields: st
             except ApiError as error:
                 if error.status != 403:
                     raise
-        return None, []
+        # A caller without the right gets 403 also for a kind that does not exist.
+        return kind if kind.optional and not await serves(client, kind) else None, []
 
     kinds = tuple(kinds)
     asked = await served(client, (kind for kind in kinds if not kind.advisory))

@@ -15,6 +15,7 @@ from typing import Any, Final, Protocol
 
 import structlog
 
+from sharing_affinity.api.findings import DETAILS
 from sharing_affinity.api.reasons import NoticeReason, Reason
 from sharing_affinity.engine import (
     EXTRACTING,
@@ -216,7 +217,7 @@ class Reporting:
         claim = decision.claim if isinstance(decision, Unplaced) else ""
         message = decision.message
         if isinstance(decision, Unplaced) and decision.diagnosis.nodes:
-            message += " For details run `kubectl sharing-affinity explain pod NAME`."
+            message += DETAILS
         for pod, uid in decided.pods.items():
             if message:
                 self.tell_pod(pod, uid, decision.reason, message, claim, decided.claim_uid)
