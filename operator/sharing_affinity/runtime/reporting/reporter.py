@@ -43,7 +43,7 @@ from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
 """Seconds between two updates of the views."""
-BUSY_VIEWS: Final = 5.0
+BUSY_VIEWS: Final = 15.0
 """The same while allocations are being written."""
 FIGURES: Final = 0.5
 """Seconds between two updates of the metrics that are read from the engine."""
