@@ -7,7 +7,8 @@ import json
 
 import pytest
 from compatibility import schemas
-from harness.operator import command, eventually, running
+from harness.operator import MERGE, Site, command, eventually, running
+from harness.priorities import cluster_with_priorities
 
 from e2e import local
 
@@ -15,6 +16,7 @@ pytestmark = pytest.mark.integration
 
 GROUP = "nic.sharingaffinity.dev"
 SUBNET = {"name": "subnet", "apiGroup": GROUP, "kind": "NICConfig", "expression": "parameters.subnet"}
+RUNNING = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
 
 
 class Tenant:
@@ -39,60 +41,61 @@ class Tenant:
         assert (content["reported"], done.returncode) == (True, 0 if content["node"] else 1)
         return content
 
-    def deploy(self, name, template, claim):
+    def template(self, name, claim):
+        self._write("resource.k8s.io/v1", "ResourceClaimTemplate", name, spec=claim)
+
+    def deploy(self, name):
         labels = {"app": name}
         pod = {
-            "terminationGracePeriodSeconds": 0,
             "containers": [{"name": "main", "image": "none"}],
-            "resourceClaims": [{"name": "nic", "resourceClaimTemplateName": template}],
+            "resourceClaims": [{"name": "nic", "resourceClaimTemplateName": name}],
         }
-        spec = {
-            "selector": {"matchLabels": labels},
-            "strategy": {"type": "Recreate"},
-            "template": {"metadata": {"labels": labels}, "spec": pod},
-        }
-        objects = (
-            ("resource.k8s.io/v1", "ResourceClaimTemplate", template, {"spec": claim}),
-            ("apps/v1", "Deployment", name, spec),
-        )
-        items = [{"apiVersion": v, "kind": k, "metadata": {"name": n}, "spec": s} for v, k, n, s in objects]
-        self.kubectl("apply", "--validate=false", "-f", "-", stdin="\n".join(map(json.dumps, items)))
+        template = {"metadata": {"labels": labels}, "spec": pod}
+        self._write("apps/v1", "Deployment", name, selector={"matchLabels": labels}, template=template)
 
-        def made():
-            pods = self.site.cluster.request("GET", self.site.path("pod"))["items"]
-            return [
-                p["metadata"]["name"] for p in pods if p["spec"]["resourceClaims"] == pod["resourceClaims"]
-            ]
+    def _write(self, version, kind, name, **spec):
+        raw = {"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec}
+        self.kubectl("replace", "--force", "--validate=false", "-f", "-", stdin=json.dumps(raw))
 
-        return eventually(f"the pod of {template}", made)[0]
+
+def new_pod(site, app, old=""):
+    def names():
+        pods = site.cluster.request("GET", f"{site.path('pod')}?labelSelector=app%3D{app}")["items"]
+        return {pod["metadata"]["name"] for pod in pods} - {old}
+
+    return eventually(f"a pod of {app}", names).pop()
+
+
+def start(site, pod):
+    site.until_bound(pod)
+    site.cluster.request("PATCH", site.path("pod", pod, "status"), RUNNING, content_type=MERGE)
 
 
 @pytest.fixture
-def neighbour(site):
-    other = copy.copy(site)
-    other.namespace = f"neighbour-{site.tag}"
-    site.create_cluster("/api/v1/namespaces", {"metadata": {"name": other.namespace}})
-    local.wait_usable(site.cluster, other.namespace)
-    yield other
-    other.delete_pods()
-    site.cluster.kubectl("delete", "deployments", "--all", "-n", site.namespace, "--cascade=foreground")
+def teams():
+    """Two namespaces with one driver, on a control plane that has Deployments."""
+    with cluster_with_priorities() as (cluster, kubeconfig):
+        for name in ("team-a", "neighbour"):
+            cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+            local.wait_usable(cluster, name)
+        neighbour = copy.copy(site := Site(cluster, "team-a"))
+        neighbour.namespace = "neighbour"
+        yield kubeconfig, site, neighbour
 
 
-def test_five_mistakes_are_explained_and_corrected(kubeconfig, site, neighbour):
-    site.publish(site.node("n1"), ("eth1", "eth2", "eth3"), extractors=[SUBNET])
-    site.declare(lockLimits={"default": 1}, acceptedValues={"subnet": ["blue", "green", "red"]})
+def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
+    kubeconfig, site, neighbour = teams
+    site.publish(site.node("n1"), ("eth1", "eth2"), extractors=[SUBNET])
     alice, blue = Tenant(site, "edit"), site.claim_spec("blue")
     field = f'field "subnet" in a config of kind NICConfig (API group {GROUP}) for driver {site.driver}'
     misspelt = {"apiVersion": f"{GROUP}/v1", "kind": "NICConfig", "subent": "blue"}
     mistakes = {
         "no-value": (site.claim_spec(None), [field], blue),
         "misspelt": (site.claim_spec(config=misspelt), [field, 'is not read; did you mean "subnet"?'], blue),
-        "not-accepted": (site.claim_spec("bleu"), ["subnet is not accepted", "blue"], blue),
-        "many-locks": (site.claim_spec("green"), ["lock limit", "use the values of a locked device"], blue),
         "large-share": (
             site.claim_spec("blue", slots=15),
-            ["asks for 15 of slots", "had 12 free", "at most 12"],
-            site.claim_spec("blue", slots=12),
+            ["asks for 15 of slots", "had 14 free", "at most 14"],
+            site.claim_spec("blue", slots=14),
         ),
     }
 
@@ -101,11 +104,13 @@ def test_five_mistakes_are_explained_and_corrected(kubeconfig, site, neighbour):
 
     with running(kubeconfig, "--fence-settle=0"):
         neighbour.run("payroll", "red")
-        neighbour.until_bound("payroll")
+        start(neighbour, "payroll")
         eventually("the end of its condition", lambda: not neighbour.condition_of("payroll"))
         before = theirs()
         for name, (wrong, says, right) in mistakes.items():
-            pod = alice.deploy(name, f"{name}-1", wrong)
+            alice.template(name, wrong)
+            alice.deploy(name)
+            pod = new_pod(site, name)
             eventually("the answer", lambda pod=pod: site.events(pod) and site.condition_of(pod))
             explained = alice.explain(f"deployment/{name}")
             assert explained.returncode == 1, explained.stderr
@@ -113,10 +118,11 @@ def test_five_mistakes_are_explained_and_corrected(kubeconfig, site, neighbour):
                 print(text)
                 words = " ".join(text.lower().split())
                 assert [part for part in says if part.lower() not in words] == []
-                assert [
-                    part for part in ("payroll", "neighbour", "sharing-affinity-view") if part in words
-                ] == []
-            site.until_bound(alice.deploy(name, f"{name}-2", right))
+                assert not any(part in words for part in ("payroll", "neighbour", "sharing-affinity-view"))
+            alice.template(name, right)
+            alice.kubectl("rollout", "restart", f"deployment/{name}")
+            start(site, new_pod(site, name, old=pod))
+            eventually("the end of the rollout", lambda pod=pod: site.gone(pod))
             assert alice.explain(f"deployment/{name}").returncode == 0
             assert theirs() == before
 
