@@ -12,6 +12,8 @@ import json
 import re
 from typing import Any, Final
 
+import msgspec
+
 _SHALLOW: Final = 12
 """Python's decoder is much faster, but fails at about a thousand levels. It gets the parts below this level.
 Opaque parameters begin at the tenth level of a list or before."""
@@ -23,6 +25,14 @@ _scan: Final = json.JSONDecoder().raw_decode
 
 def decode(text: bytes) -> Any:
     """Decode a JSON text. As in Go, invalid Unicode becomes U+FFFD. Raises ValueError."""
+    try:
+        return msgspec.json.decode(text)
+    except (msgspec.DecodeError, ValueError, RecursionError):
+        return _leniently(text)
+
+
+def _leniently(text: bytes) -> Any:
+    """Decode what msgspec refuses, which is faster but stricter than Go."""
     known = text.decode("utf-8", _AS_GO)
     if "\\ud" in known or "\\uD" in known:
         known = _ESCAPE.sub(_paired, known)

@@ -97,6 +97,12 @@ def test_both_decoders_agree(value: Any) -> None:
             [inner] = inner
         assert json.dumps(inner) == json.dumps(value)
         assert json.dumps(_deep(text)) == json.dumps(value)
+        assert json.dumps(decode(text.encode())) == json.dumps(value)
+
+
+@pytest.mark.parametrize("number", ["1e400", "1e-400", "-0", "-0.0", "1E2", "1.10", "9" * 20, "-" + "9" * 40])
+def test_extreme_numbers_are_read_as_by_python(number):
+    assert repr(decode(number.encode())) == repr(json.loads(number))
 
 
 @pytest.mark.parametrize("end", ["", "]" * 5001, "]" * 4999 + "}", "]" * 4998 + "{1:2}]]", '"' + "]" * 5000])

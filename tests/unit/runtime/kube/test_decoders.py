@@ -19,7 +19,7 @@ from harness.controllers import controller
 from harness.objects import EPOCH, JSON
 
 from sharing_affinity.api import BadObject, Pod, names, parse_pod, pods
-from sharing_affinity.api.decoding import decode
+from sharing_affinity.api.decoding import _leniently, decode
 from sharing_affinity.api.pod_fields import POD_FIELDS
 from sharing_affinity.api.reader import Fields, Reader, _pick
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
@@ -266,7 +266,7 @@ def damaged(chance: Random) -> bytes:
 
 
 def assert_equal(text: bytes) -> None:
-    assert kept(NARROW.event, text) == kept(decode, text), text
+    assert kept(NARROW.event, text) == kept(decode, text) == kept(_leniently, text), text
     try:
         narrow, full = (decoder(text).get("object") for decoder in (NARROW.event, decode))
     except ValueError:
@@ -308,7 +308,7 @@ def test_damaged_text_is_read_or_refused_alike(seed: int) -> None:
 
 @pytest.mark.parametrize("text", [b"", b"null", b"[]", b"[{}]", b"1", b"{}", b"{} {}", b'{"object":"x"}'])
 def test_other_documents_are_read_or_refused_alike(text: bytes) -> None:
-    assert kept(NARROW.event, text) == kept(decode, text)
+    assert kept(NARROW.event, text) == kept(decode, text) == kept(_leniently, text)
 
 
 def test_errors_and_bookmarks_keep_their_fields() -> None:
