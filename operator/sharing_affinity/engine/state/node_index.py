@@ -19,7 +19,7 @@ from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.slices import Capacity
 from sharing_affinity.api.taints import Taint
 from sharing_affinity.locks import Ledger, LockState, Occupancy
-from sharing_affinity.nodes.usage import keep_sorted
+from sharing_affinity.nodes.usage import add, keep_sorted
 from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice
 
 _NOTHING: Final[Mapping[str, Any]] = {}
@@ -311,7 +311,8 @@ def _remove(here: NodeIndex, place: Place) -> None:
         tally = here.tallies[place.extractors]
         tally.devices -= place.devices
         tally.clean -= place.clean_devices
-        tally.locked -= Counter(place.locked)
+        for keys, count in place.locked.items():  # `-=` would look at all locks of the cluster
+            add(tally.locked, keys, -count)
         if not tally.devices:
             del here.tallies[place.extractors]
     if not place.node:
