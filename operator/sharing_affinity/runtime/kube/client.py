@@ -13,6 +13,7 @@ import json
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 from email.utils import mktime_tz, parsedate_tz
+from functools import lru_cache
 from typing import Any, Final
 
 import aiohttp
@@ -30,6 +31,11 @@ APPLY: Final = "application/apply-patch+yaml"
 
 #: If the connection is cut, aiohttp repeats these requests by itself.
 _REPEATED: Final = frozenset({"PUT", "DELETE"})
+_NO_TIMEOUT: Final = aiohttp.ClientTimeout(total=None)
+_ENCODER: Final = json.JSONEncoder(
+    ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"), sort_keys=True
+)
+_ESCAPES: Final = {character: f"\\u{ord(character):04x}" for character in "&<>\u2028\u2029"}
 
 
 class Client:
@@ -45,8 +51,7 @@ class Client:
     @property
     def server_time(self) -> float:
         """The server's clock in its last answer, in whole seconds since the epoch, or 0."""
-        date = parsedate_tz(self._date)
-        return 0.0 if date is None else float(mktime_tz(date))
+        return _seconds(self._date)
 
     async def __aenter__(self) -> Client:
         return self
@@ -109,7 +114,7 @@ class Client:
                 credentials = await self.login.credentials()
                 for last in (False, True):
                     async with self._send(
-                        method, path, params, data, content_type, credentials, limit, accept=accept
+                        method, path, params, data, content_type, credentials, accept=accept
                     ) as response:
                         text: bytes = await response.read()
                     self._date = response.headers.get("Date", "")
@@ -136,8 +141,7 @@ class Client:
         data: bytes | None,
         content_type: str,
         credentials: Credentials,
-        connect: float,
-        read: float | None = None,
+        timeout: aiohttp.ClientTimeout = _NO_TIMEOUT,
         accept: str = "",
     ) -> Any:
         found = credentials.found
@@ -152,7 +156,7 @@ class Client:
             headers=[*headers.items(), *found.headers],
             ssl=True if credentials.ssl is None else credentials.ssl,
             allow_redirects=False,
-            timeout=aiohttp.ClientTimeout(total=None, connect=connect, sock_read=read),
+            timeout=timeout,
         )
 
     async def watch(
@@ -170,11 +174,12 @@ class Client:
         ``silence`` seconds without a byte the connection counts as dead. Raises `ApiError` and
         `NoAnswerError`.
         """
+        timeout = aiohttp.ClientTimeout(total=None, connect=connect, sock_read=silence)
         try:
             async with asyncio.timeout(connect) as opening:
                 credentials = await self.login.credentials()
                 for last in (False, True):
-                    manager = self._send("GET", path, params, None, JSON, credentials, connect, silence)
+                    manager = self._send("GET", path, params, None, JSON, credentials, timeout)
                     response = await manager.__aenter__()
                     if response.status == 401 and not last:
                         await manager.__aexit__(None, None, None)
@@ -207,6 +212,12 @@ class Client:
             response.close()
 
 
+@lru_cache(maxsize=2)
+def _seconds(header: str) -> float:
+    date = parsedate_tz(header)
+    return 0.0 if date is None else float(mktime_tz(date))
+
+
 def _encode(method: str, path: str, body: Any) -> bytes:
     """Encode JSON as Go does: sorted keys, no spaces, some characters escaped.
 
@@ -216,9 +227,9 @@ def _encode(method: str, path: str, body: Any) -> bytes:
     """
     try:
         # Python reads 1e400 as infinity, which JSON cannot contain.
-        text = json.dumps(body, ensure_ascii=False, allow_nan=False, separators=(",", ":"), sort_keys=True)
-        for character in "&<>\u2028\u2029":  # they occur within strings only
-            text = text.replace(character, f"\\u{ord(character):04x}")
+        text = _ENCODER.encode(body)
+        for character, escaped in _ESCAPES.items():  # they occur within strings only
+            text = text.replace(character, escaped)
         return text.encode()
     except (ValueError, RecursionError) as error:
         raise ApiError(400, "BadRequest", f"{method} {path}: cannot be written as JSON: {error}") from error

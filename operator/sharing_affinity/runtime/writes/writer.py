@@ -79,7 +79,9 @@ class Writer:
         self._slots: WeakValueDictionary[str, Slots] = WeakValueDictionary()
 
     def _slot(self, namespace: str, priority: int | None = None) -> AbstractAsyncContextManager[None]:
-        return self._slots.setdefault(namespace, Slots(self._concurrency)).take(priority)
+        if (slots := self._slots.get(namespace)) is None:
+            slots = self._slots[namespace] = Slots(self._concurrency)
+        return slots.take(priority)
 
     async def write(
         self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True, priority: int = 0
