@@ -66,10 +66,14 @@ GATHER: Final = 0.003
 """Seconds between two turns when no evaluation waits."""
 BUSY_GATHER: Final = 0.020
 """The same while allocations are being written, and no pod is due."""
+BURST: Final = 32
+BURST_GATHER: Final = 0.100
+"""With this many writes in progress, pods wait for the API server anyway. Fewer turns then save CPU time."""
 BACKLOG: Final = 500
 """Changes that may wait for the engine. Each holds a decoded object of tens of KiB."""
 RELEASES: Final = 0.5
-"""Seconds between two searches for allocations to release."""
+BURST_RELEASES: Final = 5.0
+"""Seconds between two searches for allocations to release. In a burst, hundreds only wait for their bind."""
 RELEASES_SHARE: Final = 0.1
 """Maximum share of the time for these searches. Among a thousand idle allocations, one takes long."""
 FOLLOW_UPS: Final = 0.1
@@ -102,6 +106,7 @@ class _Orders:
     decide: bool
     report: bool
     shown: Wanted | None
+    between_releases: float
 
 
 @dataclass(slots=True)
@@ -326,7 +331,9 @@ class Controller:
     def _gathering(self) -> float:
         if self._remaining or self._items:
             return 0.0
-        return BUSY_GATHER if self.writes.busy and self._next_at > self._wall() else GATHER
+        if not self.writes.busy or self._next_at <= self._wall():
+            return GATHER
+        return BURST_GATHER if self.writes.in_progress >= BURST else BUSY_GATHER
 
     async def _turn(self) -> None:
         started = self._clock()
@@ -359,6 +366,7 @@ class Controller:
             decide=may_decide,
             report=report,
             shown=self.reporting.due(busy=busy) if may_decide and report else None,
+            between_releases=BURST_RELEASES if self.writes.in_progress >= BURST else RELEASES,
         )
 
     def _may_decide(self) -> bool:
@@ -372,7 +380,9 @@ class Controller:
             if self._remaining and not self._listing:
                 pause = 0.0
             elif self._may_decide():
-                pause = min(pause, self._next_at - self._wall(), max(rest, self.reporting.rests()))
+                pause = min(pause, self._next_at - self._wall())
+                if not self.writes.busy:  # views wait for the writes
+                    pause = min(pause, max(rest, self.reporting.rests()))
             if pause > 0:
                 try:
                     # On Python 3.11, wait_for can swallow a cancellation if an item arrives at the same time.
@@ -418,7 +428,7 @@ class Controller:
             result.decided = engine.work(
                 now, self._new_uuid, _Stopwatch(self._clock, until, result.durations)
             )
-            if now >= self._releases.due(RELEASES_SHARE, RELEASES):
+            if now >= self._releases.due(RELEASES_SHARE, orders.between_releases):
                 result.releases = self._releases.spend(now, engine.releases)
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)

@@ -66,6 +66,11 @@ class ClaimWrites:
     def busy(self) -> bool:
         return bool(self._tasks)
 
+    @property
+    def in_progress(self) -> int:
+        """The number of allocations that are being written, or wait for it."""
+        return len(self._written)
+
     def place(self, placed: Placed, decision: str, priority: int = 0) -> None:
         """Write the allocations of a placement that the engine has assumed."""
         loop = asyncio.get_running_loop()
@@ -143,6 +148,8 @@ class ClaimWrites:
         if needed and not all(await asyncio.gather(*needed)):
             why = "an allocation this one relied on was not written"
             results = [Result(write.uid, Outcome.RETRY, why) for write in placed.writes]
+        elif len(placed.writes) == 1:  # saves a task
+            results = [await self._write(w, written[w.uid], priority) for w in placed.writes]
         else:
             results = await asyncio.gather(*(self._write(w, written[w.uid], priority) for w in placed.writes))
         for write, result in zip(placed.writes, results, strict=True):
