@@ -58,6 +58,11 @@ def test_a_gang_waits_for_its_group_its_members_and_their_claims():
     assert settle(w) == ["a1", "a2"]
 
 
+def test_a_gang_is_told_what_the_claim_of_a_member_lacks():
+    w = nics(group("a", 2), *members("a1"), o.claim("a2"), members("a2")[1])
+    assert 'with field "subnetID" in a config of kind NICConfig' in w.decide("a1").message
+
+
 def test_a_gang_without_room_leaves_the_devices_to_others():
     w = nics(group("a", 3), *members("a1", "a2", "a3"), o.claim("single", "S"), o.pod("single"))
     assert settle(w) == ["single"]

@@ -27,6 +27,9 @@ from sharing_affinity.extraction import Extracted, RequestKeys, SliceError, Unsa
 _RECREATE: Final = "recreate the claim or its template with"
 _OF_KEYS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.FAILED_EXTRACTOR)
 _OF_REQUESTS: Final = frozenset({*CORRECTABLE, *_OF_KEYS, Cause.NO_CAPACITY})
+_OPEN: Final = (Cause.NO_CAPACITY, Cause.TOGETHER)
+_RECENT: Final = 4
+"""A device is compared with this many earlier ones, to skip equal offers."""
 _CONFIGS: Final = 4
 """Maximum number of configs of a request that are searched for misspellings."""
 
@@ -50,7 +53,8 @@ def corrected(state: ClusterState, reader: ClaimReader, key: PodKey, decision: D
                     if lack := _lack(keys):
                         found.append(Correction(f"for {subject}, {_RECREATE} {lack.text}"))
                         claim = name if lack.misspelt and decision.finding else claim
-                found += _of_amounts(subject, list(_offers(state, reader, claims, way, devices)))
+                if has_keys or not causes.issubset(_OF_KEYS):
+                    found += _of_amounts(subject, list(_offers(state, reader, claims, way, devices)))
             return replace(decision, corrections=tuple(dict.fromkeys(found)), claim=claim)
     return decision
 
@@ -123,25 +127,33 @@ def _offers(
     way: Alternative,
     devices: Sequence[DeviceVerdict],
 ) -> Iterator[_Offer]:
+    """Yield the offers of the matching devices, without most repetitions."""
+    sample: Device | None = None
+    seen: list[capacity.Amounts | None] = []
     causes = {(device.driver, device.pool, device.device): device.reason.cause for device in devices}
     for pool in filter(None, map(state.pools.get, dict.fromkeys(device[:2] for device in causes))):
         matching = way.matches[0].verdicts.get(pool.id, {}) if way.matches else {}
+        keys = reader.keys_of(claims, pool, way.claim, way.name) if matching else None
+        lock = keys.keys if isinstance(keys, Extracted) else None
         for entry in pool.devices:
             device, device_id = entry.device, (*pool.id, entry.name)
             if device_id not in causes or matching.get(entry.name) is not True:
                 continue
             occupancy = state.ledger.occupancy(device_id)
             # The verdict may be about another request of the pod.
-            is_open = causes[device_id] in (Cause.NO_CAPACITY, Cause.TOGETHER) and (
-                not occupancy.holds
-                or reader.keys_of(claims, pool, way.claim, way.name) == Extracted(occupancy.keys)
-            )
+            is_open = causes[device_id] in _OPEN and (not occupancy.holds or occupancy.keys == lock)
+            used = occupancy.consumed if is_open else None
+            if sample is None or device.capacity != sample.capacity:
+                sample, seen = device, []
+            if used in seen:
+                continue
+            seen = [used, *seen[:_RECENT]]
             with suppress(capacity.CapacityError):  # the verdict has its text
                 demand = capacity.of_request(way.spec, device, pool.driver, state.options.kubernetes_version)
                 requested = way.spec.capacity
                 if demand.amounts:
                     requested = capacity.as_published(requested, device.capacity, pool.driver)
-                yield _Offer(device, requested, demand, occupancy.consumed if is_open else None)
+                yield _Offer(device, requested, demand, used)
 
 
 def _of_amounts(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
