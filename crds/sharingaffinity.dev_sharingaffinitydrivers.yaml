@@ -67,7 +67,32 @@ spec:
             spec:
               type: object
               required: [sharingAffinity]
+              x-kubernetes-validations:
+                - rule: >-
+                    !has(self.acceptedValues) || self.sharingAffinity.size() == 0 || self.acceptedValues.all(key,
+                    self.sharingAffinity.exists(e, e.name == key && !(has(e.preferred) && e.preferred)))
+                  fieldPath: .acceptedValues
+                  message: each key must be the name of an entry of spec.sharingAffinity that is not preferred
               properties:
+                acceptedValues:
+                  description: |-
+                    The values that each key accepts, also in pools that publish their own extractors. A claim with
+                    another value gets no device, and its pod is told the accepted values. Claims that have a device
+                    keep it. A key that is not listed accepts all values.
+                  type: object
+                  maxProperties: 16
+                  x-kubernetes-validations:
+                    - rule: self.all(key, key.matches('^[A-Za-z0-9_][-A-Za-z0-9_./]{0,62}$'))
+                      message: each key must be the name of an extractor
+                  additionalProperties:
+                    type: array
+                    x-kubernetes-list-type: set
+                    minItems: 1
+                    maxItems: 4096
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 1024
                 configPrecedence:
                   description: |-
                     Last: each extractor reads only the last configuration of its group and kind, where those of the
@@ -76,6 +101,31 @@ spec:
                     them are an error.
                   type: string
                   enum: [Last]
+                lockLimits:
+                  description: |-
+                    How many devices of the driver a namespace may lock. Each device on which it has a claim counts. At
+                    the limit, its claims only join devices that are locked to their values. Claims that have a device
+                    keep it.
+                  type: object
+                  properties:
+                    default:
+                      description: "The limit of each namespace that `namespaces` does not list. Unset: they have none."
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 2147483647
+                    namespaces:
+                      description: Higher or lower limits, by the name of the namespace.
+                      type: object
+                      maxProperties: 4096
+                      x-kubernetes-validations:
+                        - rule: self.all(name, name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$'))
+                          message: each key must be the name of one namespace
+                      additionalProperties:
+                        type: integer
+                        format: int32
+                        minimum: 0
+                        maximum: 2147483647
                 shareWithin:
                   description: |-
                     Namespace: only claims of one namespace share a device. The lock gets the key `@namespace`, also

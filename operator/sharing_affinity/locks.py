@@ -16,7 +16,7 @@ left.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
@@ -136,6 +136,8 @@ class Ledger:
         self._cache: dict[DeviceId, Occupancy] = {}
         self._suspects: set[DeviceId] = set()
         """The held devices that were unreconstructable at the last search, or have got a holder since."""
+        self._by_namespace: dict[str, dict[str, dict[DeviceId, int]]] = {}
+        """The number of holders by driver, namespace and device. Only drivers with lock limits pay for it."""
 
     def occupancy(self, device: DeviceId) -> Occupancy:
         found = self._cache.get(device)
@@ -160,6 +162,8 @@ class Ledger:
             devices.append(device)
             claims = self._by_pool.setdefault(device[:2], {})
             claims[uid] = claims.get(uid, 0) + 1
+            if self._by_namespace:
+                self._count(device, hold, 1)
         if devices:
             self._by_claim[uid] = tuple(devices)
         return frozenset(changed.union(devices))
@@ -175,7 +179,9 @@ class Ledger:
         devices = self._by_claim.pop(uid, ())
         for index, device in enumerate(devices):
             holds = self._by_device[device]
-            holds.pop((uid, index), None)
+            hold = holds.pop((uid, index))
+            if self._by_namespace:
+                self._count(device, hold, -1)
             if not holds:
                 del self._by_device[device]
                 self._suspects.discard(device)
@@ -187,6 +193,32 @@ class Ledger:
                 if not claims:
                     del self._by_pool[device[:2]]
         return frozenset(devices)
+
+    def count_namespaces(self, drivers: Collection[str]) -> None:
+        """From now on, `held_by` knows these drivers."""
+        if self._by_namespace.keys() != set(drivers):
+            self._by_namespace = {driver: {} for driver in drivers}
+            for device, holds in self._by_device.items():
+                for hold in holds.values():
+                    self._count(device, hold, 1)
+
+    def _count(self, device: DeviceId, hold: Hold, change: int) -> None:
+        if (namespaces := self._by_namespace.get(device[0])) is not None:
+            devices = namespaces.setdefault(hold.namespace, {})
+            devices[device] = devices.get(device, 0) + change
+            if not devices[device]:
+                del devices[device]
+                if not devices:
+                    del namespaces[hold.namespace]
+
+    def held_by(self, driver: str, namespace: str) -> Collection[DeviceId]:
+        """The devices of a driver on which a namespace has a holder."""
+        namespaces = self._by_namespace.get(driver)
+        return namespaces.get(namespace, ()) if namespaces else ()
+
+    def namespaces_on(self, driver: str) -> Collection[str]:
+        """The namespaces for which `held_by` has devices."""
+        return self._by_namespace.get(driver, ())
 
     def holds_of(self, uid: str) -> list[tuple[DeviceId, Hold]]:
         return [(device, self._by_device[device][uid, i]) for i, device in enumerate(self.devices_of(uid))]

@@ -10,7 +10,7 @@ N, there are N slices of both kinds together, and the ResourceSlices declare the
 slices the pool is incomplete. With more slices, or with different numbers, it is invalid.
 
 If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools. Its field
-``shareWithin`` also applies to pools with extractors of their own."""
+``shareWithin`` and its bounds also apply to pools with extractors of their own."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ from sharing_affinity.api import (
     TaintRule,
     names,
 )
+from sharing_affinity.api.bounds import AcceptedValues
 from sharing_affinity.api.cost_advice import estimated_cost
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.lenient import lenient_slices
@@ -92,6 +93,7 @@ class Pool:
     """The extractors of preferred keys. They are not among ``extractors``, and never make a pool invalid."""
     by_namespace: bool = False
     """The namespace of a claim is one of its keys. This is equal for all affinity pools of a driver."""
+    accepted_values: AcceptedValues | None = None
 
     @property
     def id(self) -> PoolId:
@@ -223,6 +225,7 @@ def validate(
     tainted |= emptied
     own = bool(all_metadata) or any(s.extractors for s in all_slices)
     by_namespace = declared is not None and declared.by_namespace
+    accepted_values = declared.accepted_values if declared is not None else None
     declared = declared if tainted and not own else None
     preferred = declared.preferred if declared is not None else ()
     if declared is not None and preferred:
@@ -267,6 +270,7 @@ def validate(
         node_name=node_names.pop() if len(node_names) == 1 else "",
         preferred=preferred,
         by_namespace=by_namespace and facts.affinity,
+        accepted_values=accepted_values,
     )
 
 

@@ -59,6 +59,25 @@ spec:
             type: object
           spec:
             properties:
+              acceptedValues:
+                additionalProperties:
+                  items:
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                  maxItems: 4096
+                  minItems: 1
+                  type: array
+                  x-kubernetes-list-type: set
+                description: |-
+                  The values that each key accepts, also in pools that publish their own extractors. A claim with
+                  another value gets no device, and its pod is told the accepted values. Claims that have a device
+                  keep it. A key that is not listed accepts all values.
+                maxProperties: 16
+                type: object
+                x-kubernetes-validations:
+                - message: each key must be the name of an extractor
+                  rule: self.all(key, key.matches('^[A-Za-z0-9_][-A-Za-z0-9_./]{0,62}$'))
               configPrecedence:
                 description: |-
                   Last: each extractor reads only the last configuration of its group and kind, where those of the
@@ -68,6 +87,31 @@ spec:
                 enum:
                 - Last
                 type: string
+              lockLimits:
+                description: |-
+                  How many devices of the driver a namespace may lock. Each device on which it has a claim counts. At
+                  the limit, its claims only join devices that are locked to their values. Claims that have a device
+                  keep it.
+                properties:
+                  default:
+                    description: 'The limit of each namespace that `namespaces` does not list. Unset: they have none.'
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  namespaces:
+                    additionalProperties:
+                      format: int32
+                      maximum: 2147483647
+                      minimum: 0
+                      type: integer
+                    description: Higher or lower limits, by the name of the namespace.
+                    maxProperties: 4096
+                    type: object
+                    x-kubernetes-validations:
+                    - message: each key must be the name of one namespace
+                      rule: self.all(name, name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$'))
+                type: object
               shareWithin:
                 description: |-
                   Namespace: only claims of one namespace share a device. The lock gets the key `@namespace`, also
@@ -138,6 +182,10 @@ spec:
             required:
             - sharingAffinity
             type: object
+            x-kubernetes-validations:
+            - fieldPath: .acceptedValues
+              message: each key must be the name of an entry of spec.sharingAffinity that is not preferred
+              rule: '!has(self.acceptedValues) || self.sharingAffinity.size() == 0 || self.acceptedValues.all(key, self.sharingAffinity.exists(e, e.name == key && !(has(e.preferred) && e.preferred)))'
           status:
             description: What the operator found.
             properties:

@@ -6,7 +6,7 @@ as frozen ones. Nothing changes them.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
 from typing import NamedTuple
@@ -66,8 +66,8 @@ class Leaf:
 Requests = tuple[tuple[tuple[Leaf, ...], ...], ...]
 """By claim, by request, by alternative."""
 
-RequestKeys = Mapping[tuple[tuple[str, str], int, str], Extraction | Withheld]
-"""The affinity keys of each request, by pool, claim and request name."""
+RequestKeys = Mapping[tuple[tuple[str, str], int, str], Extraction | Withheld | Finding]
+"""The affinity keys of each request, by pool, claim and request name. A finding: a value is not accepted."""
 
 PreferredKeys = Mapping[tuple[str, str, str], KeyMap]
 """The preferred keys that have values, by driver, UID of the claim and request name."""
@@ -95,6 +95,10 @@ class Solution(NamedTuple):
     """The points of all chosen devices for preferred keys."""
 
 
+def alternatives_of(solution: Solution) -> dict[tuple[int, int], str]:
+    return {request: leaf.name for request, leaf in solution.selected.items()}
+
+
 class Problem(NamedTuple):
     """The input of a search, beside the ledger.
 
@@ -116,6 +120,8 @@ class Problem(NamedTuple):
     preferred: PreferredKeys = MappingProxyType({})
     spare: bool = False
     """Whether a preferred key may take a clean device: see :mod:`preference`."""
+    headroom: Callable[[str], float] | None = None
+    """How many clean devices of a driver the claims may lock together. None: all."""
 
     def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:
         """The preferred keys of a request for the driver of a device."""

@@ -3,7 +3,8 @@
 A device is refused for its lock in `Search._lock`. A device of an affinity pool is accepted only if the claim
 has a value for every key, and the device is clean or locked to the same values. Both existing claims and the
 devices that this search has chosen so far lock a device. Requests for admin access skip the check. A claim
-that only joins locks gets no clean device, unless the device has no keys and so no lock.
+that only joins locks gets no clean device, unless the device has no keys and so no lock. Neither does any
+claim once the search has used up the headroom of the namespace.
 
 The search tries claims, requests, alternatives and devices in order. Each device of a request comes after the
 one before; each request starts with the first device again. The first complete solution wins. Only the
@@ -17,7 +18,7 @@ A search that backtracks leaves the branches that cannot succeed (:mod:`pruning`
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from enum import Enum, auto
 from functools import partial
 from operator import attrgetter, itemgetter
@@ -146,6 +147,8 @@ class Search:
 
     def _place_leaf(self, claim: int, request: int, leaf: Leaf) -> _Outcome:
         if leaf.all_devices and not leaf.candidates:
+            return _Outcome.FAILED
+        if (headroom := self._problem.headroom) and leaf.count > self._most_devices(leaf, headroom):
             return _Outcome.FAILED
         mark = self._tx.mark()
         self._tx.put(self._selected, (claim, request), leaf)
@@ -372,10 +375,28 @@ class Search:
         if tentative is None:
             if self._problem.claims[leaf.claim].only_joins and extraction.keys and not occupancy.holds:
                 return None
+            if (headroom := self._problem.headroom) and extraction.keys and not occupancy.holds:
+                driver = candidate.id[0]
+                if self._new_locks(driver) >= headroom(driver):
+                    return None
             self._tx.put(self._locks, candidate.id, extraction.keys)
         elif tentative != extraction.keys:
             return None
         return extraction.keys
+
+    def _most_devices(self, leaf: Leaf, headroom: Callable[[str], float]) -> float:
+        """The most devices that a request can get. Trying all sets of clean ones would take too long."""
+        most, drivers = 0.0, set()
+        for candidate in leaf.candidates:
+            extraction = self._problem.keys.get((candidate.pool.id, leaf.claim, leaf.name))
+            keys = extraction.keys if isinstance(extraction, Extracted) else ()
+            most += not keys or self._is_locked_to(keys, candidate.id)
+            drivers.add(candidate.id[0])
+        return most + sum(headroom(driver) - self._new_locks(driver) for driver in drivers)
+
+    def _new_locks(self, driver: str) -> int:
+        locked = (device for device, keys in self._locks.items() if keys and device[0] == driver)
+        return sum(not self._ledger.occupancy(device).holds for device in locked)
 
     def _is_repelled(self, leaf: Leaf, candidate: Candidate) -> bool:
         """Whether the request does not tolerate a taint. The operator's own taint does not count."""

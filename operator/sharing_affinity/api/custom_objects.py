@@ -6,7 +6,7 @@ import sys
 from dataclasses import dataclass
 from typing import Final
 
-from sharing_affinity.api import names
+from sharing_affinity.api import bounds, names
 from sharing_affinity.api.extractors import PRECEDENCE, Extractor, read_driver_extractors, read_extractors
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
@@ -38,6 +38,8 @@ class AffinityDriver:
     unsupported: tuple[str, ...] = ()
     by_namespace: bool = False
     """Only claims of one namespace share a device."""
+    lock_limits: bounds.LockLimits | None = None
+    accepted_values: bounds.AcceptedValues | None = None
 
     @property
     def required(self) -> tuple[Extractor, ...]:
@@ -71,7 +73,8 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
     """A SharingAffinityDriver. Raises :class:`BadObject`."""
     root = Reader.document_of(raw, names.DRIVER_KIND)
     spec = root.obj("spec")
-    unsupported = [*spec.unknown("sharingAffinity", PRECEDENCE, SHARE_WITHIN)]
+    known = ("sharingAffinity", PRECEDENCE, SHARE_WITHIN, bounds.LOCK_LIMITS, bounds.ACCEPTED_VALUES)
+    unsupported = [*spec.unknown(*known)]
     within = spec.text(SHARE_WITHIN)
     if within not in ("", NAMESPACE):
         unsupported.append(f"{spec.at(SHARE_WITHIN)}: {within}")
@@ -79,6 +82,8 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
         meta=read_meta(root),
         generation=root.obj("metadata").integer("generation"),
         extractors=read_driver_extractors(spec, unsupported),
+        lock_limits=bounds.read_lock_limits(spec, unsupported),
+        accepted_values=bounds.read_accepted_values(spec),
         unsupported=tuple(unsupported),
         by_namespace=bool(within),
     )

@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field, replace
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.marks import GUARD_ENTRY
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.evaluations import catch_up
@@ -44,6 +44,17 @@ def _reserved_for_guard(placed: Placed) -> Placed:
     return replace(placed, writes=tuple(replace(write, reserved_for=GUARD_ENTRY) for write in placed.writes))
 
 
+def _lock_limit(refusal: Unplaced | NotServed, group: str) -> Finding | None:
+    """If a member was refused for the lock limit, no further node or device would help the gang."""
+    for reason in refusal.diagnosis.counts() if isinstance(refusal, Unplaced) else ():
+        if reason.cause is Cause.LOCK_LIMIT:
+            names = dict(reason.names)
+            return reason.cause(
+                **{**names, "held": f"{names['held']} with the other pods of PodGroup {group}"}
+            )
+    return None
+
+
 class Gangs:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer = state, placer
@@ -73,7 +84,9 @@ class Gangs:
         if fitting < needed:
             finding = Cause.GANG_WITHOUT_ROOM(group=pod.group, needed=needed, fitting=fitting)
             passing = (d for d in failed if d.reason in (Reason.EXTRACTION_PENDING, Reason.WAITING))
-            full = (replace(d, finding=finding) for d in failed if depends_on_gang(d))
+            full = (
+                replace(d, finding=_lock_limit(d, pod.group) or finding) for d in failed if depends_on_gang(d)
+            )
             plan.refusal = replace(
                 next(passing, None) or next(full, None) or Unplaced(Reason.NO_NODE, finding),
                 hints=awaited.union(*(d.hints for d in failed), *map(state.lasting_hints, members.ready)),

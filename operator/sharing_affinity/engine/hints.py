@@ -11,6 +11,7 @@ again because an unrelated pod has ended.
 | no free device, or locked to other values | `unlocked`: a device lost its last holder |
 | locked to the same values, but without enough capacity | `shrunk`: a device lost one of several holders |
 | only joins locks | `locked`: a device got its first holder; `shrunk` |
+| its namespace is at its lock limit | `left`: a device that counts lost a holder; `locked`, `shrunk` |
 | insufficient resources on a node | `room_on` that node |
 | inter-pod affinity or topology spread | `neighbours`: the pods of a namespace changed |
 | its gang cannot start | `pod_group`, `members`, and the hints of all members |
@@ -85,6 +86,11 @@ def locked(driver: str, keys: KeyMap) -> Hint:
 def shrunk(driver: str, keys: KeyMap) -> Hint:
     """A device that stays locked to these keys lost a holder."""
     return ("shrunk", driver, keys)
+
+
+def left(device: tuple[str, str, str]) -> Hint:
+    """A device of a driver with lock limits lost a holder, or a plan."""
+    return ("left", device)
 
 
 def room_on(node: str) -> Hint:

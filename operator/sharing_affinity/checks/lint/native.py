@@ -15,6 +15,7 @@ from typing import Final
 
 from kubernetes_cel import CompileError, Environment
 from sharing_affinity.api import BadObject, MetadataSlice, names
+from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.custom_objects import SHARE_WITHIN
 from sharing_affinity.api.extractors import DEFAULT, PRECEDENCE, PREFERRED
@@ -67,6 +68,10 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
             f"the native field has no {SHARE_WITHIN}; claims of different namespaces would share devices"
         )
         yield finding(document, f"spec.{SHARE_WITHIN}", "native", message)
+    for bound in (LOCK_LIMITS, ACCEPTED_VALUES) if document.raw["kind"] == names.DRIVER_KIND else ():
+        if document.raw["spec"].get(bound):
+            message = f"the native feature has no {bound}; one namespace could lock all devices to any values"
+            yield finding(document, f"spec.{bound}", "native", message)
     for index, extractor in enumerate(metadata.extractors):
         path = f"spec.sharingAffinity[{index}]"
         if extractor.preferred:

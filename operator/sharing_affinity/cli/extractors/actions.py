@@ -69,6 +69,11 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
                 f"SharingAffinityDriver {args.driver} has shareWithin, and the file does not; add the field "
                 "to the file, or remove it from the object with kubectl"
             )
+        if fields := wanted.other_bounds(now.declared):
+            raise CommandError(
+                f"SharingAffinityDriver {args.driver} and the file differ in {fields}, which this command "
+                "does not change; correct the file, or first change the object with kubectl"
+            )
         changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
         of_object = [change for change in changes if now.declared and not now.pools[change.pool].metadata]
         others = [change for change in changes if change not in of_object]

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from sharing_affinity import extractors_file
-from sharing_affinity.api import Extractor, names
+from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
+from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.checks import driver_manifests
 from sharing_affinity.command_errors import CommandError
 from sharing_affinity.manifests import documents, sources
@@ -20,12 +21,23 @@ Extractors = tuple[Extractor, ...]
 @dataclass(frozen=True, slots=True)
 class Wanted:
     """``of`` takes the name and the state of a pool, and returns its extractors after the change.
-    ``manifest``: the change is a whole SharingAffinityDriver. Only that has ``by_namespace``."""
+    ``manifest``: the change is this whole SharingAffinityDriver. Only that has ``by_namespace``."""
 
     driver: str
     of: Callable[[str, LivePool], Extractors]
-    manifest: bool = False
+    manifest: AffinityDriver | None = None
     by_namespace: bool | None = None
+
+    def other_bounds(self, declared: object) -> str:
+        """Name the bounds in which the manifest differs from the stored object."""
+        if self.manifest is None:
+            return ""
+        stored = parse_affinity_driver(declared)
+        differs = {
+            LOCK_LIMITS: stored.lock_limits != self.manifest.lock_limits,
+            ACCEPTED_VALUES: stored.accepted_values != self.manifest.accepted_values,
+        }
+        return " and ".join(f"spec.{name}" for name in differs if differs[name])
 
 
 def read(args: argparse.Namespace) -> Wanted:
@@ -45,7 +57,7 @@ def read(args: argparse.Namespace) -> Wanted:
     return Wanted(
         chosen[0].meta.name,
         lambda _, pool: pool.extractors if pool.metadata else declared,
-        True,
+        chosen[0],
         chosen[0].by_namespace,
     )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property
 
 from sharing_affinity.allocator import NodeError, Problem, Solution
@@ -13,6 +14,7 @@ from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import ordinary
 from sharing_affinity.engine.placement.candidates import affinity_problem, has_spare_devices, matching_devices
 from sharing_affinity.engine.placement.diagnosis import judge_node
+from sharing_affinity.engine.placement.headroom import headroom_of
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.kept import KeptFrom
@@ -53,6 +55,7 @@ class Attempt(NodeFit):
             claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod.key)
             for claim in pod_claims.ours
         )
+        self.headroom = headroom_of(state, pod_claims, kept) if state.lock_limits else None
         self._budget = Budget(len(state.nodes))
         self.verdicts: dict[str, NodeVerdict] = {}
         self.retry: list[float] = []
@@ -143,9 +146,24 @@ class Attempt(NodeFit):
 
     def _solve(self, node: Node, problem: Problem) -> Solution | None:
         if (solution := self._budget.search(problem, self.state.ledger)) is None:
-            self.retry.extend(problem.unsettled.values())
-            self.verdicts[node.name] = judge_node(self.state, node, problem)
+            self._refuse(node, problem, fits_without_limit=False)
+        elif solution.new_locks and (headroom := self.headroom) and headroom.is_exceeded_by(solution):
+            with suppress(NodeError):  # also if the search is given up, the limit is the reason
+                limited = problem._replace(headroom=headroom.left)
+                if not headroom.rules_out(problem) and (
+                    other := self._budget.search(limited, self.state.ledger)
+                ):
+                    return other
+            self._refuse(node, problem, fits_without_limit=True)
+            return None
         return solution
+
+    def _refuse(self, node: Node, problem: Problem, *, fits_without_limit: bool) -> None:
+        self.retry.extend(problem.unsettled.values())
+        verdict = judge_node(self.state, node, problem)
+        if self.headroom is not None:
+            verdict = self.headroom.blamed(verdict, fits_without=fits_without_limit)
+        self.verdicts[node.name] = verdict
 
     def _search_ordinary(self, node: Node) -> None:
         others = self.pod_claims.others

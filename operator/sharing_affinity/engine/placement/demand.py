@@ -26,16 +26,20 @@ REACHES: Final = 64
 
 
 class Demand:
-    """The pending pods beside that of ``attempt``. Those with its settings could join its new lock."""
+    """The pending pods beside that of ``attempt``. Those with its settings could join its new lock.
 
-    def __init__(self, attempt: Attempt) -> None:
-        self._attempt, self._state = attempt, attempt.state
+    With ``namespace``, only its pods count."""
+
+    def __init__(self, attempt: Attempt, namespace: str = "") -> None:
+        self._attempt, self._state, self._namespace = attempt, attempt.state, namespace
 
     @cached_property
     def _pending(self) -> dict[Reach, dict[Setting, int]]:
         wishes, undecided = self._state.wishes, self._state.pending.undecided()
         if self._attempt.pod.key not in self._attempt.state.pods:
             return {}  # a copy in the rehearsal of a rollout, which only asks whether it fits
+        if self._namespace:
+            undecided = (key for key in undecided if key[0] == self._namespace)
         own = {setting for _, setting in wishes[self._attempt.pod.key].requests}
         found: dict[Reach, dict[Setting, int]] = defaultdict(dict)
         for wish, pods in Counter(map(wishes.__getitem__, undecided)).items():
@@ -54,9 +58,8 @@ class Demand:
                 matches = self._matching(reach.spec, chosen.candidate, own)
                 if matches is None or static_reason(reach.pod, node) is not None:
                     continue
-                if shares := self._shares(reach.spec, chosen.candidate):
-                    devices = sum(-(-pods // shares) for pods in settings.values())
-                    needs[reach] = matches, devices * max(reach.spec.count, 1)
+                if devices := self._needed(reach, settings, chosen.candidate):
+                    needs[reach] = matches, devices
             clean = sum(tally.clean for tally in own.where.tallies.values())
             if needs and clean - len(locking) < sum(devices for _, devices in needs.values()):
                 return max(needs, key=lambda reach: needs[reach][1]).pod
@@ -64,6 +67,19 @@ class Demand:
                 if not self._has_clean(reach.pod, matches, devices + len(locking)):
                     return reach.pod
         return None
+
+    def devices(self, like: Candidate) -> int:
+        """How many devices of a driver the pending pods need, if all are like this one."""
+        index, classes = self._state.device_index, self._state.classes
+        return sum(
+            max(self._needed(reach, settings, like), len(settings))
+            for reach, settings in self._pending.items()
+            if (known := classes.get(reach.spec.device_class)) and index.may_match(known, like.id[0])
+        )
+
+    def _needed(self, reach: Reach, settings: dict[Setting, int], like: Candidate) -> int:
+        shares = self._shares(reach.spec, like)
+        return shares and sum(-(-pods // shares) for pods in settings.values()) * max(reach.spec.count, 1)
 
     def _matching(self, spec: RequestSpec, device: Candidate, own: Matches) -> Matches | None:
         """The devices of a request that matches this one. Selectors that wait for their evaluation are taken

@@ -5,6 +5,7 @@
 3. If none fits, the node where preemption does the least harm.
 
 A winner with a device on which no pod starts is chosen once more without such devices (:mod:`avoidance`).
+A namespace with a lock limit may have to stay on the devices that it holds (:mod:`thrift`).
 """
 
 from __future__ import annotations
@@ -14,7 +15,8 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 
-from sharing_affinity.allocator import Abort, Solution
+from sharing_affinity.allocator import Abort
+from sharing_affinity.allocator.model import alternatives_of
 from sharing_affinity.api import Node
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.placement.attempt import Attempt
@@ -23,6 +25,7 @@ from sharing_affinity.engine.placement.contest import Contest, Winner
 from sharing_affinity.engine.placement.node_order import Choice, ordered
 from sharing_affinity.engine.placement.sample import ALL_NODES, Sample
 from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.engine.placement.thrift import is_affordable, thrifty
 from sharing_affinity.engine.types import NodeScore, Ranking, Waste
 from sharing_affinity.nodes.preemption import Victims
 
@@ -34,12 +37,18 @@ def best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
         return _first(attempt, (node for node, _ in ordered(state, pod, choice, attempt.now)))
     if pod.nominated_node in state.nodes and (winner := _first(attempt, [state.nodes[pod.nominated_node]])):
         return _on_its_node(attempt, winner)
+    if attempt.headroom is not None:
+        return thrifty(attempt, attempt.headroom, choice, _best_scored)
+    return _best_scored(attempt, choice)
+
+
+def _best_scored(attempt: Attempt, choice: Choice) -> Winner | None:
     scorer = Scorer(attempt)
     contest = Contest(attempt, scorer, choice.supplies)
     winner = next(filter(None, map(contest.winner, Sample(attempt, scorer, choice).batches())), None)
     if winner is None or not is_to_avoid(attempt, winner.solution):
         return winner
-    other = _elsewhere(attempt, choice, contest, winner) if state.options.packing else None
+    other = _elsewhere(attempt, choice, contest, winner) if attempt.state.options.packing else None
     return other or _on_its_node(attempt, winner)
 
 
@@ -63,13 +72,9 @@ def _on_its_node(attempt: Attempt, first: Winner) -> Winner:
     avoidance = Avoidance(attempt, first)
     with suppress(Abort):
         solution = avoidance.attempt.search(first.node)
-        if solution is not None and _alternatives(solution) == _alternatives(first.solution):
+        if solution is not None and alternatives_of(solution) == alternatives_of(first.solution):
             return avoidance.accept(first._replace(solution=solution)) or first
     return first
-
-
-def _alternatives(solution: Solution) -> dict[tuple[int, int], str]:
-    return {request: leaf.name for request, leaf in solution.selected.items()}
 
 
 def _first(attempt: Attempt, nodes: Iterable[Node]) -> Winner | None:
@@ -141,6 +146,13 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping
     if own.total > rival.total:
         plugin = max(own.scores, key=lambda plugin: own.scores[plugin] - rival.scores[plugin])
         return f"it has the best score, and leads {rival.node} in {plugin}"
+    if (
+        attempt.headroom is not None
+        and own.total < rival.total
+        and not own.new_locks
+        and _takes_further(attempt, rival.node)
+    ):
+        return f"lock limit: on {rival.node}, its namespace would use a further device"
     if options.packing and agreements[own.node] > agreements[rival.node]:
         return f"preferred keys: its devices suit the pod better than those of {rival.node}"
     if options.packing and own.new_locks < rival.new_locks:
@@ -152,6 +164,11 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping
         if mine > theirs:
             return "it is the best of the sampled nodes"
     return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"
+
+
+def _takes_further(attempt: Attempt, node: str) -> bool:
+    solution = attempt.search(attempt.state.nodes[node])
+    return bool(solution and attempt.headroom and not is_affordable(attempt, attempt.headroom, solution))
 
 
 def _less_waste(own: Waste, rival: Waste) -> str:

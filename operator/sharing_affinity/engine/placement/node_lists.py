@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from heapq import merge
 from itertools import chain, compress, filterfalse, repeat
 from operator import ne
 from typing import Final
@@ -58,9 +59,6 @@ class Fitting:
         return len(self.nodes)
 
 
-Names = Fitting | NodeRooms | Sequence[str]
-
-
 class Tier:
     """The nodes of several lists, as far as ``only`` allows them. Iteration also applies ``sieve``."""
 
@@ -73,6 +71,10 @@ class Tier:
     def __len__(self) -> int:
         """An upper bound."""
         return sum(map(len, self.lists))
+
+    def __iter__(self) -> Iterator[str]:
+        """The nodes by name."""
+        return self.kept(merge(*self.lists))
 
     def __contains__(self, name: str) -> bool:
         if self._only is None or name in self._only:
@@ -118,6 +120,9 @@ class Tier:
         if self.sieve is not None:
             names = filter(self.sieve.__getitem__, names)
         return filter(self.__contains__, names)
+
+
+Names = Fitting | NodeRooms | Tier | Sequence[str]
 
 
 class Narrowed(Tier):

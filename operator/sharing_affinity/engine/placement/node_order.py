@@ -1,9 +1,9 @@
 """The nodes that a decision may try.
 
 Only nodes are tried that have a matching device for the first request, clean or locked to the same keys. The
-node selector and affinity of the pod narrow the choice further. A request that can only join a lock
-takes the place of the first request, and clean devices do not count for it. For a pod with several devices, a
-sieve leaves out the nodes with too few usable devices.
+node selector and affinity of the pod narrow the choice further. A request that can only join a lock, by its
+strategy or a lock limit, takes the place of the first request, and clean devices do not count for it. For a
+pod with several devices, a sieve leaves out the nodes with too few usable devices.
 
 Without scoring, the first node by name that fits wins. With scoring, :mod:`sample` draws from these lists.
 """
@@ -19,6 +19,7 @@ from sharing_affinity.allocator.sieve import Sieve, Wish
 from sharing_affinity.api import Claim, Device, KeyMap, Node, Pod, ResourceSlice
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.engine.placement.headroom import limit_on
 from sharing_affinity.engine.placement.node_lists import Fitting, Names, Tier
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -46,6 +47,8 @@ class Supply(NamedTuple):
     liked: Tier = Tier((), None)
     """The packed nodes where a holder has one of the request's preferred values."""
     preferred_keys: int = 0
+    is_limited: bool = False
+    """Whether a lock limit applies to all devices of the request."""
 
 
 class Choice(NamedTuple):
@@ -97,7 +100,7 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> C
         names = _all_nodes(state, pod_claims)
         return Choice((), (names,), (names,), only, why, supplies)
     only_joins = False
-    if pod_claims.ours[-1].only_joins:  # such claims are the last ones
+    if state.lock_limits or pod_claims.ours[-1].only_joins:  # such claims are the last ones
         joining = [i for i, ways in enumerate(supplies) if all(way.only_joins for way in ways)]
         anchor, only_joins = (joining[0], True) if joining else (anchor, False)
     packed: list[Names] = []
@@ -163,10 +166,25 @@ def _supply(
             free = [sorted(state.nodes)] if takes_clean else free
     only_joins = not takes_clean and bool(locks)
     supply = Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1), only_joins)
+    if state.lock_limits and locks:
+        supply = _within_limits(state, pod_claims.pod.meta.namespace, alternative, supply)
     if not pod_claims.preferred or spec.admin:
         return supply
     liked, preferred_keys = _liked_nodes(state, reader, pod_claims, alternative)
     return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys)
+
+
+def _within_limits(state: ClusterState, namespace: str, alternative: Alternative, supply: Supply) -> Supply:
+    """Leave out the nodes without a compatible lock, if the namespace may not lock enough devices."""
+    left = 0
+    for matches in alternative.matches:
+        for driver, extractors in matches.sets:
+            if (limit := limit_on(state, namespace, driver, extractors)) is None:
+                return supply
+            left += max(limit - len(state.ledger.held_by(driver, namespace)), 0)
+    if left >= supply.devices:
+        return supply._replace(is_limited=True)
+    return supply._replace(is_limited=True, open=Tier((), None), only_joins=True)
 
 
 def _liked_nodes(

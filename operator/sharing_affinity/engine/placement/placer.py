@@ -244,7 +244,7 @@ class Placer:
             # Errors were found above, except for pools on nodes that the pod could not use.
             return _author_error(abort.pool, pod_claims.ours[abort.claim], abort.cause)
         if winner is None:
-            return Unplaced(
+            return refusal.not_accepted(attempt) or Unplaced(
                 Reason.NO_NODE,
                 diagnosis=refusal.diagnose(attempt, choice, detail),
                 retry_at=attempt.retry_at(),

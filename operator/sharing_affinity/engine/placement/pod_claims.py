@@ -36,6 +36,7 @@ from sharing_affinity.pools import Pool
 
 _ANY: Final = RequestSpec("", (), "ExactCount", 1, False, (), {})
 _ABSENT: Final = (Cause.NO_DEVICES, Cause.WITHDRAWN)
+_NOT_EXTRACTED: Final = Unsatisfied(("(not extracted yet)",))
 _ONLY_JOINS: Final = attrgetter("only_joins")
 
 
@@ -326,7 +327,7 @@ class ClaimReader:
 
     def keyed(
         self, pod_claims: PodClaims, way: Alternative
-    ) -> Iterator[tuple[Matches, Pool, Extraction | Withheld]]:
+    ) -> Iterator[tuple[Matches, Pool, Extraction | Withheld | Finding]]:
         """The keys of a request for each extractor set, with one pool of the set."""
         for matches in way.matches:
             for pools in matches.sets.values():
@@ -377,16 +378,22 @@ class ClaimReader:
         """The affinity keys of each request, once for each extractor set."""
         for way in pod_claims.holding():
             claim, configs = pod_claims.ours[way.claim], self._configs(pod_claims, way.claim, way.name)
-            for _, pool, keys in self.keyed(pod_claims, way):
-                found = keys.error if isinstance(keys, Withheld) else keys
+            for pool, _ in self.extractor_sets(way):
+                outcome = self.outcome(pod_claims, pool, way.claim, way.name)
+                found = _NOT_EXTRACTED if isinstance(outcome, Awaited) else outcome
                 yield RequestKeys(claim.meta.name, way.name, pool.driver, pool.extractors, configs, found)
 
-    def keys_of(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Withheld:
-        """As :meth:`outcome`. Keys that are not extracted yet count as missing."""
+    def keys_of(
+        self, pod_claims: PodClaims, pool: Pool, index: int, name: str
+    ) -> Extraction | Withheld | Finding:
+        """As :meth:`outcome`. Keys that are not extracted yet count as missing. A finding: a value is not
+        accepted."""
         outcome = self.outcome(pod_claims, pool, index, name)
         if self._state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
             return Withheld(outcome)
-        return Unsatisfied(("(not extracted yet)",)) if isinstance(outcome, Awaited) else outcome
+        if pool.accepted_values is not None and isinstance(outcome, Extracted):
+            return pool.accepted_values.refusal(outcome.keys, pool.driver, name) or outcome
+        return _NOT_EXTRACTED if isinstance(outcome, Awaited) else outcome
 
 
 def likeness(state: ClusterState, key: PodKey) -> Hashable:

@@ -12,7 +12,7 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Choice
 from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import Diagnosis
+from sharing_affinity.engine.types import Diagnosis, Reason, Unplaced
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.nodes import namespaces_around
 
@@ -46,11 +46,33 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
         if attempt.fits(node) or attempt.victims(node):
             attempt.search(node)
     if len(left) > detail:
-        rest[Cause.NOTHING_TO_JOIN() if choice.only_joins else Cause.CLOSED()] = len(left) - detail
+        rest[_nothing_to_join(attempt) if choice.only_joins else Cause.CLOSED()] = len(left) - detail
     none = len(nodes) - len(verdicts) - sum(rest.values())
     if none > 0:
         rest[Cause.NO_DEVICE()] = none
     return Diagnosis(tuple(verdicts[name] for name in sorted(verdicts)), len(nodes), tuple(rest.items()))
+
+
+def _nothing_to_join(attempt: Attempt) -> Finding:
+    headroom = attempt.headroom
+    if headroom is None or attempt.pod_claims.ours[-1].only_joins:
+        return Cause.NOTHING_TO_JOIN()
+    return headroom.finding(min(headroom.limits, key=headroom.left))
+
+
+def not_accepted(attempt: Attempt) -> Unplaced | None:
+    """Find a request whose values no pool accepts. Then the reasons of the nodes would only mislead."""
+    if not any(driver.accepted_values for driver in attempt.state.pool_cache.drivers.values()):
+        return None
+    pod_claims = attempt.pod_claims
+    for ways in pod_claims.alternatives:
+        found = [
+            keys for way in ways if not way.spec.admin for _, _, keys in attempt.reader.keyed(pod_claims, way)
+        ]
+        refusals = [keys for keys in found if isinstance(keys, Finding)]
+        if refusals and not any(isinstance(keys, Extracted) for keys in found):
+            return Unplaced(Reason.CLAIM_ERROR, refusals[0], claim=pod_claims.ours[ways[0].claim].meta.name)
+    return None
 
 
 def _withdrawing(state: ClusterState, ways: Iterable[Alternative]) -> set[str]:
@@ -80,12 +102,17 @@ def awaited(attempt: Attempt) -> Hints:
         found |= {hints.neighbours(namespace) for namespace in around}
     named = attempt.full if len(attempt.full) <= MANY_NODES else (hints.ANYWHERE,)
     found |= {hints.room_on(node) for node in named}
+    short: list[str] = []
+    if attempt.headroom is not None:
+        short = attempt.headroom.short()
+        found.update(attempt.headroom.awaited())
     for way in pod_claims.holding():
         for matches, pool, keys in attempt.reader.keyed(pod_claims, way):
             pools = matches.sets[pool.driver, pool.extractors]
             if isinstance(keys, Extracted) and matches.where.could_serve(way.spec.capacity, pools):
                 found.add(hints.shrunk(pool.driver, keys.keys))
-                if joins := keys.keys and pod_claims.ours[way.claim].only_joins:
+                joins = keys.keys and pod_claims.ours[way.claim].only_joins
+                if joins or pool.driver in short:
                     found.add(hints.locked(pool.driver, keys.keys))
                 # A closed device that opens again gives this hint too.
                 if not joins or attempt.is_closed is not None:

@@ -2,7 +2,8 @@
 
 1. Pods are planned for in the order of the queue, apart from decisions: a plan takes far longer.
 2. Equal pods have one plan together. So have pods with equal keys that can follow the first onto its device.
-3. Members of a PodGroup, claims that only join locks, and replacements of moved pods have none.
+3. Members of a PodGroup, claims that only join locks, and replacements of moved pods have none. Neither has
+   a pod whose namespace has reached a lock limit, or would with its other plans.
 4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
    pod displaces the closings for pods of its namespace that are behind it.
 5. Nobody is evicted for a pod that gets a device in a moment anyway. Nobody moves for a pod whose room is
@@ -30,7 +31,7 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.preemption.coming_room import is_room_coming, is_served_soon
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted
-from sharing_affinity.engine.preemption.outcome import can_follow, note
+from sharing_affinity.engine.preemption.outcome import can_follow, devices_of, note
 from sharing_affinity.engine.preemption.planner import NODES, Option, Planner
 from sharing_affinity.engine.preemption.repacker import Repacker, Survey
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -231,6 +232,8 @@ class Admission:
         own, planner = plans.by_pod.get(pod.key), self.planner(attempt, NODES)
         ahead = list(self._serving(attempt, planner))
         option = self._option(attempt, planner, ahead, began)
+        if option is not None and not is_within_limits(attempt, devices_of(option.outcome.solution)):
+            option = None
         displaced = self.displaced(pod, option.devices) if option is not None else None
         if self._state.options.repack:
             begins = option is not None and bool(option.moves) and displaced is not None
@@ -382,6 +385,12 @@ class Admission:
         return ended
 
 
+def is_within_limits(attempt: Attempt, devices: Iterable[DeviceId] = ()) -> bool:
+    return attempt.headroom is None or attempt.headroom.allows_plan(devices)
+
+
 def may_close(attempt: Attempt) -> bool:
     pod = attempt.pod
+    if not is_within_limits(attempt):
+        return False
     return not (pod.group or pod.node_name or any(claim.only_joins for claim in attempt.pod_claims.ours))

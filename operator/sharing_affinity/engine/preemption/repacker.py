@@ -5,7 +5,8 @@ Moves are played one after the other, as they are carried out. A replacement
 1. joins devices that have its lock, for the same requests as before, but none that it came from;
 2. gets a node that is as good as its old one in all that the pod states;
 3. leaves its workload with pods on two nodes, if it had that;
-4. takes the fullest device, which is the last that would be emptied in turn.
+4. takes the fullest device, which is the last that would be emptied in turn;
+5. uses no more of its namespace's lock limit than spreading may.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from functools import cached_property, partial
 from itertools import islice
 from typing import Final
 
-from sharing_affinity.api import KeyMap, Node, Pod
+from sharing_affinity.api import Claim, KeyMap, Node, Pod
 from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.placement import packing
@@ -26,6 +27,7 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.sample import ALL_NODES
 from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.engine.placement.thrift import is_affordable
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
 from sharing_affinity.engine.preemption.outcome import Outcome, devices_of, without
 from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, find_loose_locks, mover_of
@@ -70,6 +72,8 @@ class Repacker:
             home, claims = self._state.nodes.get(pod.node_name), mover_of(self._state, pod).claims
             if home is None or static_reason(replacement, home) or any(one.only_joins for one in claims):
                 return Stay.NO_RETURN
+            if self._state.lock_limits and self._is_above_limit(claims):
+                return Stay.NO_RETURN
         for pod in {pod.owner_uid: pod for pod in pods}.values():
             if unrest := self.workloads.unrest(pod, self._now, moved):
                 return unrest
@@ -77,6 +81,13 @@ class Repacker:
             if any(self.workloads.templates(namespace, name) for name in self._unmade.get(namespace, ())):
                 return Stay.QUOTA
         return None
+
+    def _is_above_limit(self, claims: Iterable[Claim]) -> bool:
+        """Whether the namespace could not lock a device of these claims again."""
+        state = self._state
+        used = {(d[0], c.meta.namespace) for c in claims for d in state.ledger.devices_of(c.meta.uid)}
+        limits = ((state.lock_limit(*one), state.ledger.held_by(*one)) for one in used)
+        return any(limit is not None and len(held) > limit for limit, held in limits)
 
     @cached_property
     def _unmade(self) -> dict[str, set[str]]:
@@ -230,6 +241,8 @@ class Repacker:
             nodes = [node for node in nodes if node.name in liked]
         found = (Winner(node, solution) for node in nodes if (solution := attempt.search(node)) is not None)
         alike = (winner for winner in found if _has_same_requests(mover, attempt, winner))
+        if (headroom := attempt.headroom) is not None:
+            alike = (winner for winner in alike if is_affordable(attempt, headroom, winner.solution))
         return max(islice(alike, _COMPARED), key=self._holders, default=None)
 
     def _holders(self, winner: Winner) -> int:

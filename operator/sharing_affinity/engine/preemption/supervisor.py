@@ -45,7 +45,7 @@ from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.preemption.admission import OUTRANKED, Admission
+from sharing_affinity.engine.preemption.admission import OUTRANKED, Admission, is_within_limits
 from sharing_affinity.engine.preemption.holders import Allowance, has_evicted, holders_of, live_victims
 from sharing_affinity.engine.preemption.moving import Moving
 from sharing_affinity.engine.preemption.outcome import carried_out, devices_of, note
@@ -228,6 +228,8 @@ class Supervisor:
         node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
         if plan.like is None and self._admission.displaced(attempt.pod, devices) != []:
             return "the namespace has closed more than its share of the devices"
+        if not is_within_limits(attempt, (device for device, _ in plan.holds)):
+            return "the namespace has reached its lock limit"
         play = partial(carried_out, attempt, node, victims=victims, moved=moving is not None)
         outcome = moving.check(attempt, node) if moving else play(devices)
         if isinstance(outcome, str):

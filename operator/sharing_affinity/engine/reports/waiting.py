@@ -56,9 +56,10 @@ _NO_ROOM: Final = (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS)
 _CROWDED: Final = (*_NO_ROOM, Cause.HOST_PORTS, Cause.VOLUME_LIMIT, *_REPELLED)
 _CLOSEST_FIRST: Final = (
     # The pod passed the checks of the node, and its claim suits a device.
-    Cause.TAINTED_LATELY, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT,
+    Cause.TAINTED_LATELY, Cause.LOCK_LIMIT, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT,
     Cause.KEPT_FOR_SUCCESSORS, Cause.TOGETHER,
     # It passed the checks of the node.
+    Cause.NOT_ACCEPTED,
     Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_LOCK, Cause.UNKNOWN_LOCK, Cause.DEVICE_TAINT, Cause.NO_POOL,
     Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.WITHDRAWN_DEVICE, Cause.TOO_FEW,
     Cause.IMPOSSIBLE_CONSTRAINT, Cause.ORDINARY_CLAIMS,
@@ -132,6 +133,8 @@ def _awaits(answer: Unplaced | NotServed, like: hints.Hint) -> bool:
 
 
 def _category(answer: Unplaced | NotServed, cause: Cause, driver: str) -> Category:
+    if cause is Cause.FAILED_EXTRACTOR and isinstance(answer, Unplaced) and answer.claim:
+        return Category.USER  # the claim has a misspelt field
     if cause in _TRANSIENT:
         return Category.TRANSIENT
     if cause is Cause.NOTHING_PUBLISHED and driver:

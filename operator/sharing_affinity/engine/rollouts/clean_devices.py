@@ -39,6 +39,7 @@ class CleanDevices:
         counts = [0]
         with WhatIf(self._state) as world:
             rehearsal = Rehearsal(self._state, self._placer, world, pod, self._now)
+            rehearsal.limit(None)
             rehearsal.clean(node, of_pods=True)
             while len(counts) <= copies and (move := rehearsal.arrive(node)):
                 used |= {device for device, _ in move.holds}
@@ -46,10 +47,36 @@ class CleanDevices:
         nodes, rest = divmod(copies, len(counts) - 1) if used else (0, 0)
         return Need(nodes * counts[-1] + counts[rest], nodes + bool(rest), frozenset(d[0] for d in used))
 
-    def of_rivals(self, node: Node, drivers: Collection[str]) -> int:
+    def of_rivals(self, node: Node, drivers: Collection[str], namespace: str = "") -> int:
         """The new devices of these drivers that the pending pods of other workloads may take first."""
-        needs = (self.of(pods[0], len(pods), node) for pods in self._rivals)
+        rivals = (pods for pods in self._rivals if namespace in ("", pods[0].meta.namespace))
+        needs = (self.of(pods[0], len(pods), node) for pods in rivals)
         return sum(need.devices for need in needs if not need.drivers.isdisjoint(drivers))
+
+    def higher_limits(self, devices: int, drivers: Collection[str]) -> dict[str, int]:
+        """The lock limits that have to be raised, so that the namespace may lock so many more devices."""
+        state, namespace = self._state, self._waiter.meta.namespace
+        needed = {
+            driver: len(state.ledger.held_by(driver, namespace)) + devices for driver in sorted(drivers)
+        }
+        return {
+            driver: count
+            for driver, count in needed.items()
+            if (limit := state.lock_limit(driver, namespace)) is not None and limit < count
+        }
+
+    def are_there(self, devices: int) -> bool:
+        """Whether copies of the waiter would find so many clean devices, if it had no limit."""
+        state, before = self._state, set(self._state.ledger.devices())
+        with WhatIf(state) as world:
+            rehearsal = Rehearsal(state, self._placer, world, self._waiter, self._now)
+            rehearsal.limit(None)
+            rehearsal.closed |= before
+            while len(rehearsal.closed) < len(before) + devices:
+                if (move := rehearsal.arrive()) is None or not move.holds:
+                    return False
+                rehearsal.closed |= {device for device, _ in move.holds}
+        return True
 
     @cached_property
     def _rivals(self) -> list[list[Pod]]:

@@ -6,6 +6,7 @@ not depend on each other, it does so only for the nodes that it looks at.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
@@ -41,17 +42,28 @@ class Rehearsal:
         self._claims = state.open_claims(waiter)
         self._left: set[PodKey] = set()
         self._cleaned: set[DeviceId] = set()
+        self.closed: set[DeviceId] = set()
         self.arrived = 0
         self.shares_claim = any(not claim.owner_pod for claim in self._claims)
         """Whether all new pods use one claim. Then the first one settles it."""
         is_alone = not state.population.concerns(waiter)
-        self.is_local = is_alone and all(pool.node_name for pool in state.pools.values())
+        namespace = waiter.meta.namespace
+        self.is_limited = any(limits.of(namespace) is not None for limits in state.lock_limits.values())
+        self._limits: Mapping[str, int] = {}
+        self.is_local = (
+            is_alone and not self.is_limited and all(pool.node_name for pool in state.pools.values())
+        )
         """Whether a change on one node changes nothing on others."""
         self._played: dict[str, list[Callable[[], object]]] = {}
         """The changes by node."""
         self._undone: dict[str, None] = {}
         self._left_in_step = STEP
         world.count(waiter, "")
+
+    def limit(self, limits: Mapping[str, int] | None) -> None:
+        """Go on with other lock limits for the namespace, or with none."""
+        self._limits = dict.fromkeys(self._state.lock_limits, sys.maxsize) if limits is None else limits
+        self._world.limit(self._waiter.meta.namespace, self._limits)
 
     def pause(self) -> Steps[None]:
         """End the step if it is long enough."""
@@ -60,6 +72,7 @@ class Rehearsal:
             yield
             self._undone, self._left_in_step = dict.fromkeys(self._played), STEP
             self._world.count(self._waiter, "")
+            self.limit(self._limits)
             self._recall("")
             if not self.is_local:
                 # Otherwise most of the time would go into repetitions.
@@ -145,6 +158,8 @@ class Rehearsal:
 
     def _is_lost(self, device: DeviceId) -> bool:
         """A device that is closed for another pod goes to that pod once it is empty."""
+        if device in self.closed:
+            return True
         plan = self._state.plans.by_device.get(device)
         if plan is None or device in self._cleaned or self._state.ledger.occupancy(device).holds:
             return False

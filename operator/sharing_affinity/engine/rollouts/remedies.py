@@ -6,7 +6,7 @@ Where chance decides which old pod leaves next, the worst one does. So a number 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
@@ -59,26 +59,15 @@ class Remedies:
     # --- Deployments and StatefulSets ---
 
     def _of_replicas(self) -> Steps[list[str]]:
-        rollout, needed = self._rollout, 0
+        rollout = self._rollout
         with self._rehearsal() as rehearsal:
             if rehearsal.arrive():
                 return []
-            unplaced, old = rollout.missing, self._in_order(rehearsal)
-            for gone, pod in enumerate(old, 1):
-                yield from rehearsal.pause()
-                rehearsal.leave([pod])
-                needed = max(needed, unplaced - (len(old) - gone))
-                # Only this node has more room. At the end, rules between pods may have opened others.
-                node = self._state.nodes.get(pod.node_name) if gone < len(old) or rehearsal.is_local else None
-                while unplaced and rehearsal.arrive(node):
-                    unplaced = 0 if rehearsal.shares_claim else unplaced - 1
-                    yield from rehearsal.pause()
-                if not unplaced:
-                    break
+            needed, unplaced = yield from self._play(rehearsal, rollout.missing)
             lacking = 1 if rehearsal.shares_claim else max(needed - (rollout.unavailable or 1), unplaced, 1)
         found = []
         if not unplaced and rollout.kind == "StatefulSet":
-            found.append(f"delete its {len(old)} old pod(s) at once")
+            found.append(f"delete its {len(rollout.old)} old pod(s) at once")
         elif not unplaced:
             if rollout.unavailable is not None:
                 found.append(f"set maxUnavailable to {max(needed, rollout.unavailable + 1)}")
@@ -88,6 +77,30 @@ class Remedies:
         ):
             found.append(devices)
         return found
+
+    def _play(self, rehearsal: Rehearsal, unplaced: int) -> Steps[tuple[int, int]]:
+        """Let the old pods leave. Returns the most pods that are missing meanwhile, and at the end."""
+        needed, old = 0, self._in_order(rehearsal)
+        for gone, pod in enumerate(old, 1):
+            if not unplaced:
+                break
+            yield from rehearsal.pause()
+            rehearsal.leave([pod])
+            needed = max(needed, unplaced - (len(old) - gone))
+            # Only this node has more room. A lock limit, or at the end rules between pods, may open others.
+            anywhere = rehearsal.is_limited or (gone == len(old) and not rehearsal.is_local)
+            node = None if anywhere else self._state.nodes.get(pod.node_name)
+            unplaced = yield from _fill(rehearsal, unplaced, node)
+        return needed, unplaced
+
+    def _finishes_with(self, limits: Mapping[str, int]) -> Steps[bool]:
+        with self._rehearsal() as rehearsal:
+            rehearsal.limit(limits)
+            unplaced = yield from _fill(rehearsal, self._rollout.missing, None)
+            if not rehearsal.arrived:
+                return False
+            needed, unplaced = yield from self._play(rehearsal, unplaced)
+        return not unplaced and needed <= (self._rollout.unavailable or 0)
 
     def _in_order(self, rehearsal: Rehearsal) -> list[Pod]:
         old, state = self._rollout.old, self._state
@@ -119,10 +132,19 @@ class Remedies:
         for node in models[:3]:
             if (need := self._clean.of(self._rollout.waiters[0], pods, node)).devices:
                 where = "" if has_room else f" on {need.nodes} new node(s)"
-                return (
-                    f"add {need.devices + self._clean.of_rivals(node, need.drivers)} clean device(s){where}"
-                )
+                add = f"add {need.devices + self._clean.of_rivals(node, need.drivers)} clean device(s){where}"
+                rivals = self._own_rivals(node, need.drivers)
+                if not (limits := self._clean.higher_limits(need.devices + rivals, need.drivers)):
+                    return add
+                enough = not rivals or self._clean.are_there(need.devices + rivals)
+                enough = enough and (yield from self._finishes_with(limits))
+                return _raise(limits) if enough else f"{add} and {_raise(limits)}"
         return ""
+
+    def _own_rivals(self, node: Node, drivers: Collection[str]) -> int:
+        """The part of a higher lock limit that other pods of the namespace may take first."""
+        namespace = self._rollout.waiters[0].meta.namespace
+        return self._clean.of_rivals(node, drivers, namespace) if self._state.lock_limits else 0
 
     def _models(self) -> list[Node]:
         waiter = self._rollout.waiters[0]
@@ -141,8 +163,9 @@ class Remedies:
         old = {pod.node_name: pod for pod in rollout.old}
         waiting = {name for pod in rollout.waiters for name in self._target_of(pod)}
         surges = not waiting.isdisjoint(old)
-        stopped: dict[str, int] = {}
-        fit_alone = True
+        stopped: dict[str, set[DeviceId]] = {}
+        lacking: dict[str, int] = {}
+        fit_alone, rivals = True, 0
         for name in sorted((waiting | old.keys()) & nodes.keys()):
             yield
             if name not in self._state.nodes:
@@ -154,25 +177,49 @@ class Remedies:
                 fits = rehearsal.arrive(nodes[name]) is not None
             fit_alone &= fits
             if surges or not fits:
-                stopped[name] = self._devices_on(nodes[name], None if surges else old.get(name))
+                node, leaving = nodes[name], None if surges else old.get(name)
+                stopped[name] = devices = self._devices_on(node, leaving, cleaned=True)
+                drivers = {device[0] for device in devices}
+                rivals = max(rivals, self._own_rivals(node, drivers))
+                if rivals or not self._devices_on(node, leaving, cleaned=False):
+                    lacking[name] = len(devices) + self._clean.of_rivals(node, drivers)
         if waiting.isdisjoint(stopped):
             return []
         found = ["set maxSurge to 0 and maxUnavailable to 1"] if surges and fit_alone else []
         if all(stopped.values()):
-            found.append(f"add {sum(stopped.values())} clean device(s) on node(s) {some([*stopped], 8)}")
+            needed = [device[0] for devices in stopped.values() for device in devices]
+            add = f"add {sum(lacking.values())} clean device(s) on node(s) {some([*lacking], 8)}"
+            limits = self._clean.higher_limits(len(needed) + rivals, set(needed))
+            if steps := [add] * bool(lacking) + [_raise(limits)] * bool(limits):
+                found.append(" and ".join(steps))
         return found
 
     def _target_of(self, pod: Pod) -> list[str]:
         pod_claims = self._placer.supposed(pod, self._state.open_claims(pod))
         return list(choose(self._state, self._placer.reader, pod_claims).only or ()) if pod_claims else []
 
-    def _devices_on(self, node: Node, leaving: Pod | None) -> int:
+    def _devices_on(self, node: Node, leaving: Pod | None, *, cleaned: bool) -> set[DeviceId]:
+        """What a new pod would get on a node without a lock limit."""
         with self._rehearsal() as rehearsal:
             rehearsal.leave(filter(None, [leaving]))
-            rehearsal.clean(node, of_pods=False)
+            rehearsal.limit(None)
+            if cleaned:
+                rehearsal.clean(node, of_pods=False)
             move = rehearsal.arrive(node)
-        devices = {device for device, _ in move.holds} if move is not None else set()
-        return len(devices) + self._clean.of_rivals(node, {d[0] for d in devices}) if devices else 0
+        return {device for device, _ in move.holds} if move is not None else set()
+
+
+def _fill(rehearsal: Rehearsal, unplaced: int, node: Node | None) -> Steps[int]:
+    """Place new pods while they fit. Returns how many are left."""
+    while unplaced and rehearsal.arrive(node):
+        unplaced = 0 if rehearsal.shares_claim else unplaced - 1
+        yield from rehearsal.pause()
+    return unplaced
+
+
+def _raise(limits: Mapping[str, int]) -> str:
+    higher = " and ".join(f"to {limit} for driver {driver}" for driver, limit in limits.items())
+    return f"have the namespace's lock limit raised {higher}"
 
 
 def ordinal(pod: Pod) -> int:

@@ -14,6 +14,7 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.scaling.planned_locks import PlannedLocks, clean_among
 from sharing_affinity.engine.scaling.waiting import first_waiting, still_waits
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
@@ -27,6 +28,7 @@ class ExistingNodes:
 
     def __init__(self, state: ClusterState, placer: Placer, population: Population, now: float) -> None:
         self.state, self._placer, self.population = state, placer, population
+        self.locks = PlannedLocks(state)
         self._soon = state.soon(now)
         self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
         self._unfit: dict[Hashable, set[str]] = {}
@@ -62,7 +64,12 @@ class ExistingNodes:
                 return False
             if (solution := attempt.search(node)) is None:
                 return False
-        self.planned.setdefault(node.name, []).append((pod, list(tentative_holds(pod_claims.ours, solution))))
+            holds = list(tentative_holds(pod_claims.ours, solution))
+            clean = list(clean_among(holds, self.state.ledger))
+        if not self.locks.allows(pod, clean):
+            return False
+        self.locks.add(pod, node.name, holds)
+        self.planned.setdefault(node.name, []).append((pod, holds))
         self.population.usage.assign(pod, node.name)
         return True
 

@@ -9,6 +9,7 @@ from typing import Final
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.scaling.constraints import Required, one_of
 from sharing_affinity.engine.scaling.offers import Lock, Offers
+from sharing_affinity.engine.scaling.planned_locks import PlannedLocks, clean_among
 from sharing_affinity.engine.scaling.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.scaling.samples import Sample
 from sharing_affinity.engine.state.pod_groups import GroupKey
@@ -50,8 +51,11 @@ class PlannedNode:
 class PlannedNodes:
     """The planned nodes of one group."""
 
-    def __init__(self, name: str, sample_devices: SampleDevices, population: Population) -> None:
+    def __init__(
+        self, name: str, sample_devices: SampleDevices, population: Population, locks: PlannedLocks
+    ) -> None:
         self._name, self._sample_devices, self._population = name, sample_devices, population
+        self._locks = locks
         self.all: list[PlannedNode] = []
         self.of: dict[PodKey, PlannedNode] = {}
         self._locked: dict[Lock, dict[PlannedNode, int]] = {}
@@ -79,20 +83,25 @@ class PlannedNodes:
             holds = offer.search.after(len(planned.pods))
         elif (holds := (search or offer.search).run(planned.ledger)) is not None:
             planned.only = None
-        if holds is not None:
-            planned.required |= offer.required
-            self._put(pod, fit, planned, holds)
-        return holds is not None
+        if holds is None or not self._locks.allows(pod, clean_among(holds, planned.ledger)):
+            return False
+        planned.required |= offer.required
+        self._put(pod, fit, planned, holds)
+        return True
 
     def open(self, pod: Pod, offers: Offers) -> PlannedNode | None:
         """Put a pod on a new node like the smallest sample that it fits on."""
+        if not self._locks.allows_node(pod):
+            return None
         population = self._population
         for sample, offer in offers.by_sample.items():
+            ledger = self._sample_devices.ledger(sample.equipment)
+            if not self._locks.allows(pod, clean_among(offer.holds, ledger)):
+                continue
             node, overhead = sample.new_node(f"new node {len(self.all)} of {self._name}")
             population.add_node(node, overhead)
             population.attach(node, sample.csi_node)
             if (fit := offers.fit.of(pod)).reason(node) is None:
-                ledger = self._sample_devices.ledger(sample.equipment)
                 required, driver = offer.required | _zone(fit, node), offer.holds[0][0][0]
                 planned = PlannedNode(
                     len(self.all), sample, node, required, driver, ledger, only=offer.search
@@ -121,6 +130,7 @@ class PlannedNodes:
         planned.pods.append(pod)
         self.of[pod.key] = planned
         planned.amounts[pod.key] = fit.amounts(planned.node)
+        self._locks.add(pod, planned.node.name, holds)
         planned.ledger.place(str(pod.key), holds)
         self._population.usage.assign(pod, planned.node.name)
         for device, hold in holds:

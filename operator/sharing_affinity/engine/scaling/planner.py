@@ -8,6 +8,7 @@
 A pod that does not fit on an empty node asks for nothing. Neither does a gang of which too few members get a
 place within the maximum. Pods without a node group are planned on nodes like any that exists, for `capacity`
 and the metrics. The state may change between the short steps of a plan.
+The lock limits of namespaces hold for planned devices too (:mod:`planned_locks`).
 """
 
 from __future__ import annotations
@@ -109,8 +110,8 @@ class _Packing:
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
         name = samples.group.name
-        nodes = PlannedNodes(name, self._sample_devices, self._population)
-        unseen = Unseen(self._population, self._zones)
+        nodes = PlannedNodes(name, self._sample_devices, self._population, self._existing_nodes.locks)
+        unseen = Unseen(self._population, self._zones, self._existing_nodes.locks)
         self._groups[name] = PlannedGroup(self._existing_nodes, samples, needs, room, nodes, unseen)
 
     def make(self, waiting: Sequence[Party]) -> Steps[None]:
@@ -142,6 +143,7 @@ class _Packing:
             return
         for name in existing_nodes.planned.keys() & nodes.values():
             existing_nodes.withdraw(name, nodes)
+        existing_nodes.locks.withdraw(gang)
         for pod in gang:
             usage.drop(pod.key)
             for claim in self._named_claims(pod):

@@ -10,6 +10,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.scaling.constraints import Constraints, one_of
 from sharing_affinity.engine.scaling.offers import Offers
+from sharing_affinity.engine.scaling.planned_locks import PlannedLocks
 from sharing_affinity.engine.scaling.samples import blank
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes import Neighbours
@@ -37,14 +38,18 @@ class UnseenKind:
 class Unseen:
     """The kinds of one group. ``zones`` are those of the cluster."""
 
-    def __init__(self, population: Population, zones: set[str]) -> None:
-        self._population, self._zones = population, zones
+    def __init__(self, population: Population, zones: set[str], locks: PlannedLocks) -> None:
+        self._population, self._zones, self._locks = population, zones, locks
         self.kinds: dict[tuple[Constraints, frozenset[str]], UnseenKind] = {}
 
     def add(self, pod: Pod, offers: Offers) -> bool:
         """Add a pod that fits on no planned node, if another kind of node may help it."""
         fit, node = offers.fit.of(pod), blank(offers.group.node_selector)
         if constraints := () if fit.volumes and fit.volumes.is_taken else self._constraints(fit, offers):
+            if (constraints, offers.short_of) not in self.kinds:
+                if not self._locks.allows_node(pod):
+                    return False
+                self._locks.add_unseen(pod)
             new = UnseenKind(constraints, bool(offers.short_of))
             kind = self.kinds.setdefault((constraints, offers.short_of), new)
             kind.pods[pod.key] = pod, dict(fit.amounts(node))

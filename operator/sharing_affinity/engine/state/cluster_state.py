@@ -130,6 +130,7 @@ class ClusterState:
         self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale
         self.touch, self.freed = self._pools.touch, self._pools.freed
+        self.lock_limits, self.lock_limit = self._pools.lock_limits, self._pools.lock_limit
 
         self._claims = ClaimTracker(
             self.claims, self._assumptions, self.holders, self.extractor_health, self._pools, self._pods

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import cached_property
 from math import inf
 from typing import Final, NamedTuple
 
@@ -174,6 +175,17 @@ class KeptFrom:
                 for uid, share in self._of_others(self._shares(device)).items():
                     if self._keeps(not ledger.devices_of(uid) and share.holds[0].keys == occupancy.keys):
                         yield from ((device, replace(hold, uid="kept")) for hold in share.holds)
+
+    @cached_property
+    def of_namespace(self) -> list[DeviceId]:
+        """The devices that are kept only for other workloads of the pod's namespace."""
+        found, namespace = [], self._pod.meta.namespace
+        for device in self._kept.by_device:
+            shares = {uid: s for uid, s in self._shares(device).items() if s.workload.namespace == namespace}
+            if all(share.workload != self._own for share in shares.values()) and self._of_others(shares):
+                found.append(device)
+        self._keeps(bool(found))
+        return found
 
     def _keeps(self, keeps: bool) -> bool:
         if keeps:

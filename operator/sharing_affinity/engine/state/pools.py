@@ -15,6 +15,7 @@ from sharing_affinity.api import (
     ResourceSlice,
     TaintRule,
 )
+from sharing_affinity.api.bounds import LockLimits
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
@@ -52,6 +53,17 @@ class PoolTracker:
         self.withdrawals = Withdrawals(self.pools, holders.ledger)
         self.withdrawn: list[str] = []
         """Assumed claims whose devices were given back to kube-scheduler, by UID."""
+        self.lock_limits: dict[str, LockLimits] = {}
+
+    def lock_limit(self, driver: str, namespace: str) -> int | None:
+        limits = self.lock_limits.get(driver)
+        return limits.of(namespace) if limits is not None else None
+
+    def _set_limits(self, driver: str, limits: LockLimits | None) -> None:
+        self.lock_limits.pop(driver, None)
+        if limits is not None:
+            self.lock_limits[driver] = limits
+        self._holders.ledger.count_namespaces(self.lock_limits)
 
     def apply_slice(self, member: ResourceSlice, now: float) -> Changes:
         return self._refresh(self._pool_cache.put_slice(member), now)
@@ -71,6 +83,7 @@ class PoolTracker:
         if before is not None and before == replace(driver, meta=before.meta):
             return Changes()  # only its status, which this operator writes
         pools = self._pool_cache.put_driver(driver)
+        self._set_limits(driver.meta.name, driver.lock_limits)
         self.breaches.look_again(driver.meta.name, self._claims.values())
         return self._refresh_or_mark(pools, now)
 
@@ -89,6 +102,7 @@ class PoolTracker:
 
     def remove_driver(self, name: str, now: float) -> Changes:
         pools = self._pool_cache.drop_driver(name)
+        self._set_limits(name, None)
         self.breaches.look_again(name, ())
         return self._refresh_or_mark(pools, now)
 
@@ -165,6 +179,8 @@ class PoolTracker:
                 given.add(hints.unlocked(device[0]))
             elif occupancy.state is LockState.LOCKED:
                 given.add(hints.shrunk(device[0], occupancy.keys))
+            if device[0] in self.lock_limits:
+                given.add(hints.left(device))
         return frozenset(given)
 
     def affinity_pools(self, pools: Iterable[PoolId]) -> frozenset[PoolId]:

@@ -6,7 +6,7 @@ They wake no pod. No event may be observed before they are taken back.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -72,6 +72,13 @@ class WhatIf:
         for number, holds in enumerate([tuple(more), *(move.holds for move in moves)]):
             self._undo.append(partial(ledger.drop, f"kept/{number}"))
             ledger.place(f"kept/{number}", holds)
+
+    def limit(self, namespace: str, limits: Mapping[str, int]) -> None:
+        """Give a namespace other lock limits, for drivers that have some."""
+        known = self._state.lock_limits
+        for driver in limits.keys() & known.keys():
+            self._undo.append(partial(known.__setitem__, driver, before := known[driver]))
+            known[driver] = replace(before, namespaces={**before.namespaces, namespace: limits[driver]})
 
     def invent(self, claim: Claim, uid: str) -> Claim:
         """Copy a claim under a new UID. No event deletes the copy, so its extractor failures end here."""

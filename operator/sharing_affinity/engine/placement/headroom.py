@@ -1,0 +1,164 @@
+"""How many clean devices a pod may lock within the lock limits of its namespace.
+
+1. Each device on which the namespace has a claim counts, whoever set its lock. So the count does not change
+   when other namespaces leave, and it tells nothing about them.
+2. A device also counts while it is promised to another pod of the namespace: holders are evicted for that
+   pod, or the device is kept for the successors of a workload.
+3. Joining a lock needs no headroom, so a namespace can be above its limit.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sized
+from dataclasses import replace
+from math import inf
+from typing import Final
+
+from sharing_affinity.allocator import Problem, Solution
+from sharing_affinity.allocator.new_locks import fewest_new_locks
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.kept import KeptFrom
+from sharing_affinity.engine.state.plans import Plan, rank
+from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
+from sharing_affinity.locks import DeviceId
+from sharing_affinity.pools import Pool
+
+_TAKEN: Final = (Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK)
+"""Reasons that end when a device becomes clean."""
+
+
+def limit_on(state: ClusterState, namespace: str, driver: str, extractors: Sized) -> int | None:
+    """The limit in pools with these extractors. Devices without keys have no locks to limit."""
+    limits = state.lock_limits.get(driver)
+    return (
+        limits.of(namespace)
+        if limits and (extractors or state.pool_cache.drivers[driver].by_namespace)
+        else None
+    )
+
+
+def headroom_of(state: ClusterState, pod_claims: PodClaims, kept: KeptFrom | None = None) -> Headroom | None:
+    """None: the pod's namespace has no limit for any device that the pod may lock."""
+    limits, namespace = {}, pod_claims.pod.meta.namespace
+    for way in pod_claims.holding():
+        for matches in way.matches:
+            for driver, extractors in matches.sets:
+                if (limit := limit_on(state, namespace, driver, extractors)) is not None:
+                    limits[driver] = limit
+    return Headroom(state, pod_claims, limits, kept) if limits else None
+
+
+class Headroom:
+    """``limits`` are by driver. All answers follow the state, also in a `WhatIf`."""
+
+    def __init__(
+        self, state: ClusterState, pod_claims: PodClaims, limits: dict[str, int], kept: KeptFrom | None
+    ) -> None:
+        self._state, self._pod_claims, self._pod, self._kept = state, pod_claims, pod_claims.pod, kept
+        self.limits = limits
+
+    def held(self, driver: str) -> Collection[DeviceId]:
+        return self._state.ledger.held_by(driver, self._pod.meta.namespace)
+
+    def held_in(self, pool: Pool) -> bool:
+        """Whether the namespace holds a device of a pool."""
+        held = self.held(pool.driver)
+        return any((pool.driver, pool.name, entry.device.name) in held for entry in pool.devices)
+
+    def is_further(self, device: DeviceId) -> bool:
+        """Whether a device would add to the count."""
+        return device[0] in self.limits and device not in self.held(device[0])
+
+    def left(self, driver: str) -> float:
+        """The clean devices that the pod may lock."""
+        return max(self.limits[driver] - self._count(driver), 0) if driver in self.limits else inf
+
+    def is_exceeded_by(self, solution: Solution) -> bool:
+        devices = {one.candidate.id for results in solution.results for one in results if one.keys}
+        clean = Counter(device[0] for device in devices if not self._state.ledger.occupancy(device).holds)
+        return any(count > self.left(driver) for driver, count in clean.items())
+
+    def keeps_reserve(self, driver: str, taken: int) -> bool:
+        """Whether as much of the limit stays unused as of the clean devices, after ``taken`` more."""
+        limit = self.limits[driver]
+        return limit - len(self.held(driver)) - taken >= limit * self._state.options.clean_reserve
+
+    def _count(self, driver: str) -> int:
+        return len(self.held(driver)) + len(self._promised(driver))
+
+    def _promised(self, driver: str) -> set[DeviceId]:
+        devices = [*self._kept.of_namespace] if self._kept is not None else []
+        for plan in self._plans():
+            if plan.content.victims and plan.waiter.priority >= self._pod.priority:
+                devices += plan.content.devices
+        return {device for device in devices if device[0] == driver and self.is_further(device)}
+
+    # --- plans ---
+
+    def _plans(self) -> Iterator[Plan]:
+        """The plans for other pods of the namespace."""
+        own = self._pod.key
+        for key, plan in self._state.plans.by_pod.items():
+            if key[0] == own[0] and key != own and not self._state.is_served(plan.waiter):
+                yield plan
+
+    def allows_plan(self, devices: Iterable[DeviceId] = ()) -> bool:
+        """Whether the namespace is below its limits, and stays within them with these devices. Plans that
+        evict count, and closings for pods that are ahead."""
+        ahead = (p for p in self._plans() if p.content.victims or rank(p.waiter) < rank(self._pod))
+        planned = {device for plan in ahead for device in plan.content.devices}
+        before, after = (
+            Counter(device[0] for device in some if self.is_further(device))
+            for some in (planned, planned.union(devices))
+        )
+        return all(
+            len(self.held(driver)) + max(before[driver] + 1, after[driver]) <= limit
+            for driver, limit in self.limits.items()
+        )
+
+    # --- refusals ---
+
+    @property
+    def wanted(self) -> float:
+        """The most devices that the pod may get."""
+        return sum(
+            max(inf if way.spec.mode == "All" else way.spec.count for way in ways)
+            for ways in self._pod_claims.alternatives
+        )
+
+    def short(self) -> list[str]:
+        """The drivers whose limit may be in the way, that with the least headroom first."""
+        return sorted((driver for driver in self.limits if self.left(driver) < self.wanted), key=self.left)
+
+    def rules_out(self, problem: Problem) -> bool:
+        needed = fewest_new_locks(problem, self._state.ledger)
+        return any(count > self.left(driver) for driver, count in needed.items())
+
+    def finding(self, driver: str) -> Finding:
+        return Cause.LOCK_LIMIT(driver=driver, limit=self.limits[driver], held=self._count(driver))
+
+    def blamed(self, verdict: NodeVerdict, *, fits_without: bool) -> NodeVerdict:
+        """Name the limit if the pod ``fits_without`` it, or if waiting for a clean device is in vain."""
+        for driver in self.short():
+            own = [device for device in verdict.devices if device.driver == driver]
+            suitable = [device for device in own if device.reason.cause is Cause.TOGETHER]
+            clean = [device for device in suitable if self._is_clean(device)]
+            in_vain = not self.left(driver) and suitable == clean
+            taken = [device for device in own if in_vain and device.reason.cause in _TAKEN]
+            if (fits_without and clean) or any(device.reason == verdict.reason for device in taken):
+                finding = self.finding(driver)
+                devices = (replace(one, reason=finding) if one in clean else one for one in verdict.devices)
+                return NodeVerdict(verdict.node, finding, tuple(devices))
+        return verdict
+
+    def _is_clean(self, verdict: DeviceVerdict) -> bool:
+        return not self._state.ledger.occupancy((verdict.driver, verdict.pool, verdict.device)).holds
+
+    def awaited(self) -> Iterator[hints.Hint]:
+        """The count cannot fall while all devices that count now still do."""
+        for driver in self.short():
+            yield from map(hints.left, (*self.held(driver), *self._promised(driver)))
