@@ -48,7 +48,7 @@ CACHES = {
 def density():
     """Repacking frees a device, an important pod evicts, and a gang gets a new node."""
     cluster = WatchedCluster(ONE_DEVICE, "evict")
-    cluster.show(o.affinity_driver(shareWithin="Namespace"))
+    cluster.show(o.affinity_driver(shareWithin="Namespace", lockLimits={"default": 8}))
     for zone in "aba":
         cluster.add_node(zone)
 

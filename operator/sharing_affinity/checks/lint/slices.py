@@ -24,6 +24,7 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
+from sharing_affinity.checks import bounds
 from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
 from sharing_affinity.manifests.documents import Document, version_problem
 from sharing_affinity.manifests.kinds import kubernetes_version
@@ -64,6 +65,7 @@ def lint(
     slices: list[tuple[Document, ResourceSlice]] = []
     rules: list[TaintRule] = []
     drivers: dict[str, AffinityDriver] = {}
+    valid: list[tuple[Document, AffinityDriver]] = []
     for document in documents:
         kind = document.raw.get("kind")
         if kind in schemas:
@@ -89,6 +91,7 @@ def lint(
                 refusals += _together(document, parsed, environment)
                 if not found and not refusals:  # then the operator fences all pools of the driver
                     rules.append(parse_taint_rule(fence_of(parsed.meta.name, parsed.meta.uid)))
+                    valid.append((document, parsed))
             else:
                 metadata.append((document, parsed))
             findings.extend(refusals)
@@ -104,6 +107,9 @@ def lint(
                 rules.append(parse_taint_rule(document.raw))
             except BadObject as problem:
                 findings.append(finding(document, problem.path, "schema", problem.problem))
+    for document, declared in valid:
+        problems = bounds.without_effect(declared, (view for _, view in (*metadata, *slices)))
+        findings += (finding(document, path, "pool", problem) for path, problem in problems)
     findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences, version))
     return findings
 

@@ -64,6 +64,7 @@ _REMEDIES: Final = {
     Cause.FAILED_EXTRACTOR: (
         'let the expression return "" if a field is absent: parameters.?FIELD.orValue("")'
     ),
+    Cause.NOT_ACCEPTED: "add the value to spec.acceptedValues, or have its owner change it",
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",
 }
 """Causes that the SharingAffinityDriver itself can remove, or that an adoption has for another reason."""

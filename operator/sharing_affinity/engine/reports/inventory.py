@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from sharing_affinity.api import Claim, Pod, names
+from sharing_affinity.api import AffinityDriver, Claim, Pod, names
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Options
 
@@ -20,6 +20,11 @@ class Inventory:
     pods: tuple[Pod, ...]
     namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """Their labels."""
+
+    @property
+    def drivers(self) -> dict[str, AffinityDriver]:
+        views = dict(self.setting)[names.DRIVER_KIND]
+        return {view.meta.name: view for view in views if isinstance(view, AffinityDriver)}
 
 
 def inventory(state: ClusterState) -> Inventory:

@@ -1,0 +1,56 @@
+"""Replays the namespaces that use more devices than their lock limit, as if all their pods were restarted."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Claim
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.adoption.effects import Effect, Obstacle
+from sharing_affinity.engine.adoption.replay import Replay, known_objects, of_decision
+from sharing_affinity.engine.adoption.trial import Trial
+from sharing_affinity.engine.reports.inventory import Inventory
+from sharing_affinity.engine.workloads.objects import Answers
+
+_BEYOND_LIMIT: Final = Obstacle(
+    "after a restart of the namespace's pods, a new pod in its place would exceed the lock limit",
+    "give the namespace a higher limit in spec.lockLimits.namespaces",
+)
+
+
+class Excess(NamedTuple):
+    driver: str
+    namespace: str
+    devices: int
+    limit: int
+
+
+def replay(
+    inventory: Inventory, templates: Iterable[Claim], drivers: Collection[str], controllers: Answers | None
+) -> tuple[list[Excess], list[Effect]]:
+    """Find these namespaces, and their pods that would wait."""
+    trial = Trial(inventory, drivers, lambda: True)
+    trial.take("ResourceClaim", (claim for claim in inventory.claims if claim.allocation))
+    state = trial.state
+    above = [
+        Excess(driver, namespace, devices, limit)
+        for driver in sorted(drivers)
+        for namespace in sorted(state.ledger.namespaces_on(driver))
+        if (limit := state.lock_limit(driver, namespace)) is not None
+        and (devices := len(state.ledger.held_by(driver, namespace))) > limit
+    ]
+    walk = _Restart(trial, inventory, known_objects(templates, controllers), drivers)
+    return above, list(walk.of({excess.namespace for excess in above}))
+
+
+class _Restart(Replay):
+    def of(self, namespaces: Collection[str]) -> Iterator[Effect]:
+        trial = self._trial
+        for key in [key for key in trial.state.claims if key[0] in namespaces]:
+            trial.state.routes["ResourceClaim"].remove(key, 0.0)
+        for pod in self._pods:
+            if pod.meta.namespace in namespaces and pod.node_name and pod.claims:
+                decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)
+                if any(of_decision(decision, [Cause.LOCK_LIMIT])):
+                    yield Effect("pod", "/".join(pod.key), _BEYOND_LIMIT)
