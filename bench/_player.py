@@ -50,6 +50,10 @@ class Player:
                     self._engine.observe(
                         Gone(change.kind, change.namespace, change.name, change.uid), self._now
                     )
+        if figure and any(change == "ADDED" and raw["kind"] == "ResourceClaim" for change, raw in events[:1]):
+            self._marks.end()
+            self.dumps.append(figure)
+            figure = "its decision"
         decided = list(self._engine.run_until_settled(self._now, self._uuid))
         self._engine.settle()
         if figure:

@@ -1,6 +1,6 @@
 """Instructions for a pod with a claim, and for an event of another pod, counted by callgrind.
 
-    python -m bench instructions [--other FOLDER] [--replicas 10] [--python PYTHON] [--keep FOLDER]
+    python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--replicas 10] [--keep FOLDER]
 
 The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
 the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
@@ -10,6 +10,9 @@ Any other pod has eight events, from its creation to its deletion. All pods have
 six workloads of each sort that the operator has not seen before.
 
 Targets, with `--other` at version 0.2.0: 0.7 for a pod, and 0.4 for an event. Exit code 1 when one is missed.
+
+With `--bounds`, the driver has accepted values and this lock limit. It is compared with the same events
+without bounds, in this checkout or the other. The target is 1.1, also for the decisions alone.
 """
 
 from __future__ import annotations
@@ -35,6 +38,8 @@ Json = dict[str, Any]
 ROOT = Path(__file__).parents[1]
 NODES, WORKLOADS = 100, 6
 TARGETS = {"pod with a claim": 0.7, "event of another pod": 0.4}
+DECISION = "its decision"
+WITH_BOUNDS = dict.fromkeys((*TARGETS, DECISION), 1.1)
 MARKS = """#include <valgrind/callgrind.h>
 void begin(void) { CALLGRIND_START_INSTRUMENTATION; CALLGRIND_ZERO_STATS; }
 void end(void) { CALLGRIND_DUMP_STATS; }
@@ -52,6 +57,7 @@ def main(argv: Sequence[str]) -> int:
     """Run it; 1 when a target is missed, 2 when it cannot run."""
     parser = argparse.ArgumentParser(prog="python -m bench instructions", description=__doc__)
     parser.add_argument("--other", type=checkout, metavar="FOLDER", help="compare with this checkout")
+    parser.add_argument("--bounds", type=int, metavar="LIMIT", help="compare with and without bounds")
     parser.add_argument("--replicas", type=int, default=10, choices=range(1, 101), metavar="1..100")
     parser.add_argument("--python", default=sys.executable, help="run both checkouts with this Python")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the files for callgrind_annotate")
@@ -65,28 +71,33 @@ def main(argv: Sequence[str]) -> int:
         try:
             compiler = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", str(folder / "marks.so")]
             subprocess.run(compiler, input=MARKS, text=True, check=True)
-            (folder / "script.json").write_text(json.dumps(script(args.replicas)))
-            ours = count(ROOT, "this", folder, args)
-            theirs = count(args.other, "other", folder, args) if args.other else None
+            ours = count(ROOT, "this", folder, args, args.bounds)
+            other = args.other or (ROOT if args.bounds is not None else None)
+            theirs = count(other, "other", folder, args, None) if other else None
         except subprocess.CalledProcessError as error:
             print(f"cannot count instructions: {error.cmd[0]} failed, see above", file=sys.stderr)
             return 2
         if args.keep:
             shutil.copytree(folder, args.keep, dirs_exist_ok=True)
-    return report(ours, theirs)
+    return report(ours, theirs, TARGETS if args.bounds is None else WITH_BOUNDS)
 
 
-def script(replicas: int) -> Json:
+def script(replicas: int, limit: int | None) -> Json:
     """List the events. The first steps are not counted: they compile CEL, and warm up the interpreter."""
     counted = range(1, 1 + WORKLOADS)
     return {
-        "warm": [list(cluster()), arrivals(0, 10), lives(100, 10)],
+        "warm": [list(cluster(limit)), arrivals(0, 10), lives(100, 10)],
         "pod with a claim": [arrivals(workload, replicas) for workload in counted],
         "event of another pod": [lives(100 + workload, replicas) for workload in counted],
     }
 
 
-def cluster() -> Iterator[tuple[str, Json]]:
+def cluster(limit: int | None) -> Iterator[tuple[str, Json]]:
+    if limit is not None:
+        yield (
+            "ADDED",
+            objects.affinity_driver([], lockLimits={"default": limit}, acceptedValues={"subnet": VALUES}),
+        )
     yield "ADDED", objects.device_class()
     for index, name in enumerate(map(node_name, range(NODES))):
         yield "ADDED", objects.node(name, allocatable={"cpu": "64", "memory": "256Gi", "pods": "250"})
@@ -116,8 +127,9 @@ def lives(workload: int, replicas: int) -> list[tuple[str, Json]]:
     return [event for index, node in enumerate(nodes) for event in real_pods.life(workload, index, node)]
 
 
-def count(code: Path, name: str, folder: Path, args: argparse.Namespace) -> Count:
+def count(code: Path, name: str, folder: Path, args: argparse.Namespace, limit: int | None) -> Count:
     """Play the script with the code of one checkout."""
+    (folder / "script.json").write_text(json.dumps(script(args.replicas, limit)))
     tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
     player = [args.python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
     done = subprocess.run(
@@ -127,24 +139,27 @@ def count(code: Path, name: str, folder: Path, args: argparse.Namespace) -> Coun
         check=True,
     )
     played = json.loads(done.stdout.splitlines()[-1])
-    totals = dict.fromkeys(TARGETS, 0)
+    totals = dict.fromkeys((*TARGETS, DECISION), 0)
     for number, what in enumerate(played["dumps"], 1):
         totals[what] += int(re.findall(r"^totals: (\d+)", (folder / f"{name}.{number}").read_text(), re.M)[0])
     pods = WORKLOADS * args.replicas
     if len(played["nodes"]) != pods:
         raise SystemExit(f"{code} placed {len(played['nodes'])} of {pods} pods")
-    units = dict(zip(TARGETS, (pods, 8 * pods), strict=True))
-    return Count({what: total / units[what] for what, total in totals.items()}, played["nodes"])
+    totals["pod with a claim"] += totals[DECISION]
+    units = {"pod with a claim": pods, DECISION: pods, "event of another pod": 8 * pods}
+    return Count({what: totals[what] / unit for what, unit in units.items()}, played["nodes"])
 
 
-def report(ours: Count, theirs: Count | None) -> int:
+def report(ours: Count, theirs: Count | None, targets: dict[str, float]) -> int:
     missed = False
-    for what, target in TARGETS.items():
+    for what in ours.instructions:
         line = f"{what:21} {ours.instructions[what] / 1e6:7.3f} million instructions"
         if theirs is not None:
             ratio = ours.instructions[what] / theirs.instructions[what]
-            missed |= ratio > target
-            line += f", other {theirs.instructions[what] / 1e6:7.3f}, ratio {ratio:.3f} (target {target})"
+            line += f", other {theirs.instructions[what] / 1e6:7.3f}, ratio {ratio:.3f}"
+            if what in targets:
+                missed |= ratio > targets[what]
+                line += f" (target {targets[what]})"
         print(line)
     if theirs is not None:
         print(f"the checkouts chose {'the same' if ours.nodes == theirs.nodes else 'different'} nodes")
