@@ -1,6 +1,7 @@
 """Instructions for a pod with a claim, and for an event of another pod, counted by callgrind.
 
-    python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--replicas 10] [--keep FOLDER]
+    python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--single] [--replicas 10]
+                                 [--python PYTHON] [--keep FOLDER]
 
 The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
 the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
@@ -58,6 +59,7 @@ def main(argv: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m bench instructions", description=__doc__)
     parser.add_argument("--other", type=checkout, metavar="FOLDER", help="compare with this checkout")
     parser.add_argument("--bounds", type=int, metavar="LIMIT", help="compare with and without bounds")
+    parser.add_argument("--single", action="store_true", help="use pods that do not spread")
     parser.add_argument("--replicas", type=int, default=10, choices=range(1, 101), metavar="1..100")
     parser.add_argument("--python", default=sys.executable, help="run both checkouts with this Python")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the files for callgrind_annotate")
@@ -82,12 +84,12 @@ def main(argv: Sequence[str]) -> int:
     return report(ours, theirs, TARGETS if args.bounds is None else WITH_BOUNDS)
 
 
-def script(replicas: int, limit: int | None) -> Json:
+def script(replicas: int, limit: int | None, single: bool) -> Json:
     """List the events. The first steps are not counted: they compile CEL, and warm up the interpreter."""
     counted = range(1, 1 + WORKLOADS)
     return {
-        "warm": [list(cluster(limit)), arrivals(0, 10), lives(100, 10)],
-        "pod with a claim": [arrivals(workload, replicas) for workload in counted],
+        "warm": [list(cluster(limit)), arrivals(0, 10, single), lives(100, 10)],
+        "pod with a claim": [arrivals(workload, replicas, single) for workload in counted],
         "event of another pod": [lives(100 + workload, replicas) for workload in counted],
     }
 
@@ -106,11 +108,14 @@ def cluster(limit: int | None) -> Iterator[tuple[str, Json]]:
             yield "ADDED", device_slice(name)
 
 
-def arrivals(workload: int, replicas: int) -> list[tuple[str, Json]]:
+def arrivals(workload: int, replicas: int, single: bool) -> list[tuple[str, Json]]:
     """List the events of new pods with claims, until kube-scheduler has refused them."""
     events = []
     for index in range(replicas):
         pod = real_pods.created(workload, index, claim=True)
+        if single:
+            del pod["metadata"]["ownerReferences"]
+            pod["spec"].pop("affinity", None)
         name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         owner = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
         raw = claim(f"{name}-nic", VALUES[workload % 3])
@@ -129,7 +134,7 @@ def lives(workload: int, replicas: int) -> list[tuple[str, Json]]:
 
 def count(code: Path, name: str, folder: Path, args: argparse.Namespace, limit: int | None) -> Count:
     """Play the script with the code of one checkout."""
-    (folder / "script.json").write_text(json.dumps(script(args.replicas, limit)))
+    (folder / "script.json").write_text(json.dumps(script(args.replicas, limit, args.single)))
     tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
     player = [args.python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
     done = subprocess.run(

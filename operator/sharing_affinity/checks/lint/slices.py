@@ -108,7 +108,7 @@ def lint(
             except BadObject as problem:
                 findings.append(finding(document, problem.path, "schema", problem.problem))
     for document, declared in valid:
-        problems = bounds.without_effect(declared, (view for _, view in (*metadata, *slices)))
+        problems = bounds.without_effect(declared, [m for _, m in metadata] + [s for _, s in slices])
         findings += (finding(document, path, "pool", problem) for path, problem in problems)
     findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences, version))
     return findings

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import compress
 from math import inf
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Solution, preference
@@ -26,6 +27,7 @@ from sharing_affinity.nodes import static_reason
 
 MAX_COMPARED: Final = 16
 """Maximum number of nodes to search only because they may need fewer new locks."""
+_NAME: Final = attrgetter("meta.name")
 
 
 class Winner(NamedTuple):
@@ -80,7 +82,7 @@ class Contest:
     def winner(self, nodes: Iterable[Node]) -> Winner | None:
         """The best of these nodes that has devices for the pod. Among equals, the first by name."""
         state, prefers = self._attempt.state, bool(self._attempt.pod_claims.preferred)
-        entries = [self._enter(node) for node in sorted(nodes, key=lambda node: node.meta.name)]
+        entries = list(map(self._enter, sorted(nodes, key=_NAME)))
         while entries := [entry for entry in entries if not entry.failed]:
             table = self._table(entries)
             order = self._order(entries, table)

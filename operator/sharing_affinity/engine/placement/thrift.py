@@ -32,15 +32,22 @@ def thrifty(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) ->
     """Choose a node with ``best``, by the rules above."""
     if not any(map(headroom.held, headroom.limits)):
         return best(attempt, choice)
-    is_tight = not any(headroom.keeps_reserve(driver, 1) for driver in headroom.limits)
-    if is_tight and all(len(ways) == 1 for ways in choice.supplies):
-        # The usual case needs one contest, not two.
+    if _would_spread_in_vain(attempt, headroom, choice):
         return _on_held_devices(attempt, headroom, choice, best) or best(attempt, choice)
     winner = best(attempt, choice)
     if winner is None or is_affordable(attempt, headroom, winner.solution):
         return winner
     other = _on_held_devices(attempt, headroom, choice, best)
     return other if other and alternatives_of(other.solution) == alternatives_of(winner.solution) else winner
+
+
+def _would_spread_in_vain(attempt: Attempt, headroom: Headroom, choice: Choice) -> bool:
+    """Whether trying the held devices first is likely to save a contest."""
+    return (
+        bool(attempt.pod.owner or any(attempt.pod.preferences))
+        and not any(headroom.keeps_reserve(driver, 1) for driver in headroom.limits)
+        and all(len(ways) == 1 for ways in choice.supplies)
+    )
 
 
 def is_affordable(attempt: Attempt, headroom: Headroom, solution: Solution) -> bool:
