@@ -3,6 +3,7 @@
 import pytest
 from harness import objects as o
 from harness.bounds import OTHER, Bounded, bounded
+from harness.closed_loop.situations import WAITER, outcome, spread, start
 from harness.node_groups import Scaling, node_group
 
 
@@ -100,3 +101,15 @@ def test_no_node_is_added_for_a_value_that_is_not_accepted(has_node):
     assert not w.wishes()
     w.want("c")
     assert len(w.wishes()) == 1
+
+
+@pytest.mark.parametrize(
+    ("limit", "accepted", "moves"),
+    [(4, "aw", 2), (3, "aw", 0), (4, "w", 0), (4, "a", 0)],
+    ids=["below the limit", "at the limit", "a replacement is not accepted", "the waiter is not accepted"],
+)
+def test_repacking(limit, accepted, moves):
+    cluster = spread()
+    cluster.show(bounded(limit, accepted, [o.SUBNET]))
+    start(cluster, WAITER)
+    assert outcome(cluster) == (moves, [] if moves else ["waiter"])

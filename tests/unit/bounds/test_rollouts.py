@@ -1,0 +1,37 @@
+"""The remedies for a rollout at the lock limit. Real controllers carry them out in the rollout histories."""
+
+import pytest
+from harness import objects as o
+from harness.bounds import Bounded, bounded
+from harness.rollout_dumps import rolling
+
+STRATEGIES = ["set maxUnavailable to 3", "use the strategy Recreate"]
+
+
+def raised(limit):
+    return f"have the namespace's lock limit raised to {limit} for driver {o.DRIVER}"
+
+
+@pytest.mark.parametrize(
+    ("nodes", "limit", "other", "remedies"),
+    [
+        (2, 1, "", [*STRATEGIES, raised(2)]),
+        (1, 1, "", [*STRATEGIES, f"add 1 clean device(s) and {raised(2)}"]),
+        (1, 2, "", [*STRATEGIES, "add 1 clean device(s)"]),
+        (2, 0, "", [raised(2)]),
+        (2, 1, "a", [raised(2)]),
+        (3, 1, "c", [*STRATEGIES, raised(3)]),
+        (2, 1, "c", [*STRATEGIES, f"add 2 clean device(s) and {raised(3)}"]),
+    ],
+)
+def test_only_what_helps_is_named(nodes, limit, other, remedies):
+    w = Bounded(bounded(), nodes)
+    w.declare("Deployment", replicas=3, strategy=rolling(1, 0))
+    w.fill("a", n0=3)
+    w.apply(bounded(limit))
+    if other:
+        w.start("other", other)
+    assert not w.replica("web-new", "b")
+    w.wait(6)
+    assert w.answers["web-new"].stall.advice.split(", or ") == remedies
+    assert not w.start("after-the-rehearsals", "d")
