@@ -35,8 +35,8 @@ def device_class(subnet):
     return {"apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass", "metadata": metadata, "spec": spec}
 
 
-def container(name, subnet=None, run="pause"):
-    limits = {f"example.com/nic-{subnet}": 1} if subnet else {}
+def container(name, subnet, run="pause", amount=1):
+    limits = {f"example.com/nic-{subnet}": amount}
     return x.container(limits, name, image=images.TEST, imagePullPolicy="Never", command=["/test", run])
 
 
@@ -113,7 +113,7 @@ def test_a_deployment_keeps_its_manifest(two_nodes, installed, namespace, tmp_pa
     pods.undisturbed(*first)
 
     inner = {"restartPolicy": "Never", "initContainers": [container("init", "b", "env")]}
-    job = workload("Job", "job", container("main", "b", "env"), container("plain", run="env"), pod=inner)
+    job = workload("Job", "job", container("main", "b", "env"), container("plain", "b", "env", 0), pod=inner)
     kubectl("apply", "-f", "-", stdin=json.dumps(job))
     kubectl("wait", "--for=condition=Complete", "job/job", "--timeout=100s", timeout=110)
     init, main, plain = (seen(kubectl("logs", "job/job", "-c", name)) for name in ("init", "main", "plain"))

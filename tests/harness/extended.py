@@ -23,6 +23,7 @@ from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
 COMPONENT = MANIFESTS / "components/extended-resources"
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"
 CONVERT, KEEP = {LABEL: "convert"}, {LABEL: "keep"}
+NEW_PODS = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
 
 
 def turn_on(cluster):
@@ -58,6 +59,15 @@ def converts(cluster, device_class, namespace="default"):
 
 def dry_run(cluster, namespace, body):
     return cluster.request("POST", f"/api/v1/namespaces/{namespace}/pods?dryRun=All", body)
+
+
+def apply(site, body, *flags):
+    site.cluster.kubectl("apply", *flags, "--namespace", site.namespace, "-f", "-", stdin=json.dumps(body))
+    return site.get_pod(body["metadata"]["name"])
+
+
+def selector_of(site):
+    return {"matchLabels": {"kubernetes.io/metadata.name": site.namespace}}
 
 
 def container(limits, name="main", **fields):
@@ -109,13 +119,16 @@ def site_of(cluster):
 
 
 @contextmanager
-def patching_pods(site, folder, patch):
-    """A webhook on loopback answers each new pod of the site with this JSON patch."""
+def patching_pods(site, folder, patch, **fields):
+    """A webhook on loopback answers each new pod of the site with the JSON patch ``patch(pod)``."""
+    called = threading.Event()
 
     class Webhook(BaseHTTPRequestHandler):
         def do_POST(self):
             review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            change = {"patchType": "JSONPatch", "patch": b64encode(json.dumps(patch).encode()).decode()}
+            called.set()
+            text = json.dumps(patch(review["request"]["object"]))
+            change = {"patchType": "JSONPatch", "patch": b64encode(text.encode()).decode()}
             review["response"] = {"uid": review.pop("request")["uid"], "allowed": True, **change}
             body = json.dumps(review).encode()
             self.send_response(200)
@@ -134,16 +147,19 @@ def patching_pods(site, folder, patch):
         webhook = {
             "name": "patch.example.com",
             "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}/", "caBundle": authority},
-            "rules": [
-                {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
-            ],
-            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": site.namespace}},
+            "rules": [NEW_PODS],
+            "namespaceSelector": selector_of(site),
             "sideEffects": "None",
             "admissionReviewVersions": ["v1"],
+            **fields,
         }
         path = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
         site.create_cluster(path, {"metadata": {"name": site.namespace}, "webhooks": [webhook]})
+        probe = pod("probe", container({}), labels=fields.get("objectSelector", {}).get("matchLabels"))
         try:
+            eventually(
+                "the webhook", lambda: dry_run(site.cluster, site.namespace, probe) and called.is_set()
+            )
             yield
         finally:
             server.shutdown()

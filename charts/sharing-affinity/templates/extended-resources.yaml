@@ -61,12 +61,15 @@ spec:
   - expression: request.operation == 'UPDATE' || !has(object.spec.nodeName)
     name: is-scheduled
   - expression: |-
+      request.operation == 'CREATE' &&
+
+        !object.?status.?message.orValue('').contains('[convert ' + params.metadata.name + ']') ||
       (object.spec.containers + object.spec.?initContainers.orValue([])).exists(container,
 
         container.?resources.?requests.orValue({}).exists(resource,
           resource == params.spec.?extendedResourceName.orValue('') ||
           resource == 'deviceclass.resource.kubernetes.io/' + params.metadata.name))
-    name: names-a-resource-of-the-class
+    name: is-unmarked-or-names-a-resource-of-the-class
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector:
@@ -93,10 +96,14 @@ spec:
       - UPDATE
       resources:
       - pods
+      - pods/resize
       scope: Namespaced
   mutations:
   - jsonPatch:
       expression: |-
+        request.operation == 'CREATE' && !variables.marks.contains(variables.mark) ?
+
+          [JSONPatch{op: 'add', path: '/status/message', value: variables.marks + variables.mark}] :
         !variables.applies ? [] : variables.removals.map(path, JSONPatch{op: 'remove', path: path}) + (request.operation == 'UPDATE' || size(variables.requestStarts) == 0 ? [] :
 
           (size(variables.entries) > 0 ? [] : [JSONPatch{op: 'add', path: '/spec/resourceClaims', value: []}]) +
@@ -115,6 +122,10 @@ spec:
   variables:
   - expression: string(params.metadata.name)
     name: deviceClass
+  - expression: '''[convert '' + variables.deviceClass + '']'''
+    name: mark
+  - expression: string(object.?status.?message.orValue(''))
+    name: marks
   - expression: '(has(params.spec.extendedResourceName) ? [string(params.spec.extendedResourceName)] : []) + [''deviceclass.resource.kubernetes.io/'' + variables.deviceClass]'
     name: resources
   - expression: dyn(object.spec).?initContainers.orValue([])
@@ -138,16 +149,18 @@ spec:
         in (r == size(variables.resources) - 1 ? [0, 1] : [0])))
     name: isValid
   - expression: |-
-      variables.containers.map(container, container.?resources.?claims.orValue([]).exists(claim,
+      variables.containers.map(container, ([0] + container.?resources.?claims.orValue([]).map(claim,
 
-        variables.entries.exists(entry, entry.name == claim.name &&
+        variables.entries.map(entry, entry.name == claim.name &&
           entry.?resourceClaimTemplateName.orValue('').matches('^extended(-[1-9][0-9]?)+[.]') &&
-          entry.resourceClaimTemplateName.split('.', 2)[1] == variables.deviceClass)))
-    name: served
+          entry.resourceClaimTemplateName.split('.', 2)[1] == variables.deviceClass,
+          entry.resourceClaimTemplateName.split('.', 2)[0].split('-').transformList(n, count,
+            n > 0 && claim.?request.orValue('') in ['', 'request-' + string(n - 1)], int(count))).flatten()).flatten()).sum())
+    name: held
   - expression: |-
       variables.amounts.map(row, row.transformList(i, amount,
 
-        request.operation == 'CREATE' && variables.served[i] ? 0 : amount))
+        request.operation == 'CREATE' && variables.held[i] > 0 ? 0 : amount))
     name: needs
   - expression: |-
       variables.needs.map(row, row.transformList(i, amount,
@@ -177,13 +190,25 @@ spec:
           start - variables.starts[r * (size(row) + 1) + i] in lists.range(row[i]), n)).flatten())
     name: uses
   - expression: |-
-      variables.resources.transformList(r, resource, variables.amounts[r].transformList(i, amount, amount > 0,
+      lists.range(size(variables.containers)).map(i,
 
-        (resource in variables.containers[i].resources.?limits.orValue({}) ? ['requests/', 'limits/'] : ['requests/'])
-          .map(side, variables.paths[i] + side + resource.replace('/', '~1'))).flatten()).flatten()
-    name: removals
+        variables.resources.transformList(r, resource, variables.amounts[r][i] > 0, resource))
+    name: asked
   - expression: |-
-      variables.entries.exists(entry, entry.?resourceClaimTemplateName.orValue('') == variables.template) && variables.amounts.all(row, row.all(i, amount, amount == 0 || variables.served[i])) && (oldObject.spec.containers + oldObject.spec.?initContainers.orValue([])).all(container,
+      variables.asked.transformList(i, names, size(names) > 0,
+
+        ['requests', 'limits'].map(side, side in variables.containers[i].resources,
+          variables.containers[i].resources[side].all(name, name in names) ? [variables.paths[i] + side] :
+          names.map(name, name in variables.containers[i].resources[side],
+            variables.paths[i] + side + '/' + name.replace('/', '~1'))).flatten()).flatten()
+    name: removals
+  - expression: lists.range(size(variables.containers)).map(i, variables.amounts.map(row, row[i]).sum())
+    name: totals
+  - expression: |-
+      variables.totals.all(i, total, total in [0, variables.held[i]] || total < variables.held[i] &&
+
+        variables.entries.exists(entry, entry.?resourceClaimTemplateName.orValue('') == variables.template)) &&
+      (oldObject.spec.containers + oldObject.spec.?initContainers.orValue([])).all(container,
 
         variables.resources.all(resource, string(container.?resources.?requests[?resource].orValue('0')) == '0'))
     name: isRepeated

@@ -1,6 +1,10 @@
 # Replaces the extended resources of a labelled DeviceClass with one claim, whose template the operator creates. It runs
 # once for each such class. operator/sharing_affinity/manifests/extended_resources.py does the same for `simulate`, and
 # explains which container gets which devices.
+#
+# The API server runs policies before webhooks, and runs a policy again if it has changed the object. So the first round
+# only marks a new pod, webhooks see the pod as it was written, and the second round converts what they have made of it.
+# The mark is in the status: webhooks leave that alone, and the API server does not store it for a new pod.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
@@ -10,7 +14,6 @@ metadata:
 spec:
   # A pod that stays as it is gets no device of an adopted driver, and an Event says so.
   failurePolicy: Ignore
-  # A webhook may add a container with the resource.
   reinvocationPolicy: IfNeeded
   paramKind: {apiVersion: resource.k8s.io/v1, kind: DeviceClass}
   matchConstraints:
@@ -27,14 +30,17 @@ spec:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
-        resources: [pods]
+        resources: [pods, pods/resize]
         scope: Namespaced
   matchConditions:
     # Nothing allocates the claims of a pod that is created on a node.
     - name: is-scheduled
       expression: request.operation == 'UPDATE' || !has(object.spec.nodeName)
-    - name: names-a-resource-of-the-class
+    # A webhook may add the resource to any pod, and only a policy that has matched runs again.
+    - name: is-unmarked-or-names-a-resource-of-the-class
       expression: >-
+        request.operation == 'CREATE' &&
+          !object.?status.?message.orValue('').contains('[convert ' + params.metadata.name + ']') ||
         (object.spec.containers + object.spec.?initContainers.orValue([])).exists(container,
           container.?resources.?requests.orValue({}).exists(resource,
             resource == params.spec.?extendedResourceName.orValue('') ||
@@ -42,6 +48,10 @@ spec:
   variables:
     - name: deviceClass
       expression: string(params.metadata.name)
+    - name: mark
+      expression: "'[convert ' + variables.deviceClass + ']'"
+    - name: marks
+      expression: string(object.?status.?message.orValue(''))
     - name: resources
       expression: >-
         (has(params.spec.extendedResourceName) ? [string(params.spec.extendedResourceName)] : []) +
@@ -68,17 +78,19 @@ spec:
           variables.containers[i].resources.?limits[?resource]
             .optMap(limit, quantity(string(limit)).compareTo(quantity(string(amount)))).orValue(1)
           in (r == size(variables.resources) - 1 ? [0, 1] : [0])))
-    # The containers that have such a claim already. The default of a LimitRange comes back after each conversion.
-    - name: served
+    # The devices that each container has from an earlier conversion. A copy of such a pod gets defaults again.
+    - name: held
       expression: >-
-        variables.containers.map(container, container.?resources.?claims.orValue([]).exists(claim,
-          variables.entries.exists(entry, entry.name == claim.name &&
+        variables.containers.map(container, ([0] + container.?resources.?claims.orValue([]).map(claim,
+          variables.entries.map(entry, entry.name == claim.name &&
             entry.?resourceClaimTemplateName.orValue('').matches('^extended(-[1-9][0-9]?)+[.]') &&
-            entry.resourceClaimTemplateName.split('.', 2)[1] == variables.deviceClass)))
+            entry.resourceClaimTemplateName.split('.', 2)[1] == variables.deviceClass,
+            entry.resourceClaimTemplateName.split('.', 2)[0].split('-').transformList(n, count,
+              n > 0 && claim.?request.orValue('') in ['', 'request-' + string(n - 1)], int(count))).flatten()).flatten()).sum())
     - name: needs
       expression: >-
         variables.amounts.map(row, row.transformList(i, amount,
-          request.operation == 'CREATE' && variables.served[i] ? 0 : amount))
+          request.operation == 'CREATE' && variables.held[i] > 0 ? 0 : amount))
     # An init container that is no sidecar has no devices of its own.
     - name: owned
       expression: >-
@@ -106,16 +118,27 @@ spec:
         lists.range(size(variables.containers)).map(i, variables.needs.transformList(r, row, row[i] > 0,
           variables.requestStarts.transformList(n, start,
             start - variables.starts[r * (size(row) + 1) + i] in lists.range(row[i]), n)).flatten())
+    - name: asked
+      expression: >-
+        lists.range(size(variables.containers)).map(i,
+          variables.resources.transformList(r, resource, variables.amounts[r][i] > 0, resource))
+    # No amount of 0 is left: a kubelet that remembers a device plugin would refuse the pod. No empty list is left
+    # either: it would count as a resize of the container.
     - name: removals
       expression: >-
-        variables.resources.transformList(r, resource, variables.amounts[r].transformList(i, amount, amount > 0,
-          (resource in variables.containers[i].resources.?limits.orValue({}) ? ['requests/', 'limits/'] : ['requests/'])
-            .map(side, variables.paths[i] + side + resource.replace('/', '~1'))).flatten()).flatten()
-    # `kubectl apply` sends the resource again. Only a change of its amounts is left for validation to refuse.
+        variables.asked.transformList(i, names, size(names) > 0,
+          ['requests', 'limits'].map(side, side in variables.containers[i].resources,
+            variables.containers[i].resources[side].all(name, name in names) ? [variables.paths[i] + side] :
+            names.map(name, name in variables.containers[i].resources[side],
+              variables.paths[i] + side + '/' + name.replace('/', '~1'))).flatten()).flatten()
+    - name: totals
+      expression: lists.range(size(variables.containers)).map(i, variables.amounts.map(row, row[i]).sum())
+    # `kubectl apply` and a resize send the resource again, though not for a container that a webhook has added. Only a
+    # change of its amounts is left for validation to refuse. An init container can hold more than it asks for.
     - name: isRepeated
       expression: >-
-        variables.entries.exists(entry, entry.?resourceClaimTemplateName.orValue('') == variables.template) &&
-        variables.amounts.all(row, row.all(i, amount, amount == 0 || variables.served[i])) &&
+        variables.totals.all(i, total, total in [0, variables.held[i]] || total < variables.held[i] &&
+          variables.entries.exists(entry, entry.?resourceClaimTemplateName.orValue('') == variables.template)) &&
         (oldObject.spec.containers + oldObject.spec.?initContainers.orValue([])).all(container,
           variables.resources.all(resource, string(container.?resources.?requests[?resource].orValue('0')) == '0'))
     # A claim has at most 32 devices.
@@ -127,6 +150,8 @@ spec:
     - patchType: JSONPatch
       jsonPatch:
         expression: >-
+          request.operation == 'CREATE' && !variables.marks.contains(variables.mark) ?
+            [JSONPatch{op: 'add', path: '/status/message', value: variables.marks + variables.mark}] :
           !variables.applies ? [] :
           variables.removals.map(path, JSONPatch{op: 'remove', path: path}) +
           (request.operation == 'UPDATE' || size(variables.requestStarts) == 0 ? [] :

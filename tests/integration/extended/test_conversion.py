@@ -1,7 +1,5 @@
 """The policy that turns extended resources into claims, against kube-scheduler and our own prediction."""
 
-import json
-
 import pytest
 from harness import extended as x
 from harness.conversions import compare, containers, essence, predicted
@@ -108,10 +106,7 @@ def test_apply_can_be_repeated(conversion, site, flags):
             container({nic.name: 0}, "idle"),
         )
         body = pod(name, first, second, labels=labels, initContainers=[container({nic.name: 3}, "init")])
-        site.cluster.kubectl(
-            "apply", *flags, "--namespace", site.namespace, "-f", "-", stdin=json.dumps(body)
-        )
-        return site.get_pod(name)
+        return x.apply(site, body, *flags)
 
     old = apply("old")
     x.label(site.cluster, nic.device_class, site.namespace)
@@ -125,19 +120,37 @@ def test_apply_can_be_repeated(conversion, site, flags):
             apply(before["metadata"]["name"], 2)
 
 
-def test_a_container_that_a_webhook_adds_is_converted_too(nic, site, tmp_path):
-    sidecar = container({nic.name: 2}, "sidecar", restartPolicy="Always")
-    with x.patching_pods(site, tmp_path, [{"op": "add", "path": "/spec/initContainers", "value": [sidecar]}]):
+@pytest.mark.parametrize("entries", [1, 2], ids=["new", "with the two claims that 0.2.0 made"])
+def test_a_pod_is_resized_and_updated_from_its_manifest(nic, site, entries):
+    def manifest(cpu, amount=1):
+        return pod(
+            "p", container({nic.name: amount, "cpu": cpu}), initContainers=[container({nic.name: 2}, "init")]
+        )
 
-        def admitted():
-            spec = dry_run(site.cluster, site.namespace, nic.pod("p"))["spec"]
-            return "initContainers" in spec and spec
+    body = manifest("100m")
+    if entries == 2:
+        body["spec"] |= predicted(pod("p", *body["spec"]["containers"]), nic)
+    body["spec"] = predicted(body, nic) | {"nodeName": site.node("n1")}
+    before = site.cluster.request("POST", site.path("pod"), body)
+    assert len(templates_of(before)) == entries
+    resize = ("--server-side", "--force-conflicts", "--subresource=resize")
+    after = x.apply(site, manifest(2), *resize)
+    before["spec"]["containers"][0]["resources"]["limits"]["cpu"] = "2"
+    assert after["spec"] == x.apply(site, manifest(2))["spec"] == before["spec"]
+    with pytest.raises(ClusterError, match="only cpu and memory resources are mutable"):
+        x.apply(site, manifest(2, amount=2), *resize)
 
-        # A webhook that comes into force during a request may see only its second round of admission.
-        eventually("the sidecar", admitted)
-        spec = admitted()
-    assert [list(one["resources"]) for one in containers(spec)] == [["claims"], ["claims"]]
-    assert templates_of({"spec": spec}) == [nic.template_name(1), nic.template_name(2)]
+
+def test_a_pod_without_the_resource_stays_as_it_is(nic, site):
+    plain, exempt = (
+        dry_run(
+            site.cluster,
+            site.namespace,
+            pod("p", container({}), labels=labels, automountServiceAccountToken=False),
+        )
+        for labels in ({}, x.KEEP)
+    )
+    assert (plain["spec"], plain["status"]) == (exempt["spec"], exempt["status"])
 
 
 def limit_range(site, **limit):
