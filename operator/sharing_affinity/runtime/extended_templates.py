@@ -1,6 +1,6 @@
 """Keeps the ResourceClaimTemplates of pods whose extended resources were converted.
 
-The leader creates a template when a pod without a node names it, and replaces it when its DeviceClass asks
+The leader creates a template when a pod that waits names it, and replaces it when its DeviceClass asks
 for something else. A template stays while any pod names it, so that the next replica gets its claim without
 the operator. It is deleted when two sweeps in a row find no such pod. If a pod arrives just then, it only
 waits for the new template.
@@ -24,6 +24,7 @@ from sharing_affinity.api import DeviceClass, Pod, extended_resources, names
 from sharing_affinity.api.extended_resources import MANAGED_BY, TURN_ON, shape_of
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import Engine, Notice
+from sharing_affinity.engine.workloads.objects import needs_template
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -92,7 +93,7 @@ class ExtendedTemplates:
         sweeps = self._controller.now() - self._swept_at >= self._sweep
         published, pods = await self._controller.ask(_with_all_pods if sweeps else _with_waiting_pods)
         classes, now = extended_resources.converting(published), self._controller.now()
-        waiting = _by_template(pod for pod in pods if pod.claims and not pod.node_name)
+        waiting = _by_template(pod for pod in pods if pod.claims and needs_template(pod))
         lacking = any(_lacks_claim(pod, key) for key, named in waiting.items() for pod in named)
         changed = self._listed_at == -math.inf or classes != self._classes
         if changed or (sweeps and (classes or self._stored)):

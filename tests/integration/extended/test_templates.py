@@ -56,6 +56,17 @@ def test_a_template_that_has_just_gone_comes_back_for_the_next_pod(nic, site):
     claim_of(site, "second")
 
 
+def test_a_copy_of_a_bound_pod_gets_its_template_in_another_namespace(nic, site):
+    nic.run("p")
+    site.until_bound("p")
+    with x.site_of(site.cluster) as elsewhere:
+        site.cluster.request("POST", elsewhere.path("pod"), {**site.get_pod("p"), "metadata": {"name": "p"}})
+        claim_of(elsewhere, "p")
+        by_kubelet = {"status": {"conditions": [{"type": "PodScheduled", "status": "True"}]}}
+        site.cluster.request("PATCH", elsewhere.path("pod", "p", "status"), by_kubelet, content_type=MERGE)
+        eventually("a device", lambda: claim_of(elsewhere, "p")["status"]["allocation"])
+
+
 def test_a_template_of_somebody_else_is_used_and_kept(nic, site):
     own = template(site.namespace, [1], parse_class(nic.stored()))
     own["metadata"] = {"name": nic.template_name()}

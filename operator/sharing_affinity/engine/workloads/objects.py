@@ -66,15 +66,15 @@ class WorkloadObjects:
         self.lacking_costs: dict[str, None] = {}
         """The UIDs of the controllers with a pod that may wait for its deletion cost."""
         self.template_users: dict[PodKey, Pod] = {}
-        """The pods without a node that name the template of an extended resource."""
+        """The pods that need the template of an extended resource."""
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
         """A pod has changed."""
         if pod is not None and lacks_cost(pod):
             self.lacking_costs[pod.owner_uid] = None
-        if pod is not None and not pod.node_name and any(shape_of(entry.template) for entry in pod.claims):
+        if pod is not None and pod.claims and needs_template(pod):
             self.template_users[pod.key] = pod
-        elif before is not None and not before.node_name:
+        elif before is not None and self.template_users:
             self.template_users.pop(before.key, None)
         if before and pod and _ties(before) == _ties(pod):
             return
@@ -145,6 +145,14 @@ class WorkloadObjects:
                 view = parse(raw)
                 named = Ref(raw["kind"], *view.meta.key)
                 self.views[named], self._reads[named] = view, self._reads[ref]
+
+
+def needs_template(pod: Pod) -> bool:
+    """Check that a converted pod lacks its node or its claim. A copy of a running pod has only the node."""
+    for entry in pod.claims:
+        if not (pod.node_name and entry.claim) and shape_of(entry.template):
+            return not pod.finished
+    return False
 
 
 def revision_of(pod: Pod) -> Revision:

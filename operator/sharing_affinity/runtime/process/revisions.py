@@ -24,7 +24,7 @@ class Topic(Enum):
     """An affinity pool or its holders. They also change without an event."""
     DECISIONS = auto()
     TEMPLATE_USERS = auto()
-    """A pod, while a pod without a node names the template of an extended resource."""
+    """A pod, while a pod needs the template of an extended resource."""
     SCALE_UP = auto()
     """The plan of the missing nodes."""
     ROLE = auto()
