@@ -52,6 +52,7 @@ POD_FIELDS: Final[Fields] = {
     "status": {
         **_whole("phase", "nominatedNodeName", "startTime", "resourceClaimStatuses"),
         **_whole("resources", "allocatedResources", "extraNodeAllocatableResources"),
+        "extendedResourceClaimStatus": _whole("resourceClaimName"),
         **dict.fromkeys(("containerStatuses", "initContainerStatuses"), _SIZE),
         "conditions": _whole("type", "status", "reason", "message", "lastTransitionTime"),
     },

@@ -46,6 +46,8 @@ MAY_MOVE: Final = {
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
 }
 """The annotations by which a pod opts out of being moved, each with the one value that does not."""
+_EXTENDED: Final = "extendedResourceClaimStatus"
+"""A field of the status, and the name of its `PodClaim`. No name in a spec has capital letters."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +55,8 @@ class PodClaim:
     """An entry of spec.resourceClaims. ``claim`` is empty until the claim is generated.
 
     ``not_needed``: the controller noted that this entry needs no claim.
+
+    A bound pod also has an entry for the claim that kube-scheduler has made for its extended resources.
     """
 
     name: str
@@ -60,6 +64,10 @@ class PodClaim:
     generated: bool
     not_needed: bool = False
     template: str = ""
+
+    @property
+    def by_scheduler(self) -> bool:
+        return self.name == _EXTENDED
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,6 +167,10 @@ def parse_pod(raw: object) -> Pod:
     resources, affinity = common.resources, _read_affinity(spec, labels)
     annotations = metadata.obj("annotations").data if common.owner_uid else {}
     volumes, storage = _volumes(spec)
+    claims = _pod_claims(spec, status, unsupported)
+    # Before the bind, kube-scheduler may still replace its claim, and nobody else may allocate it.
+    if _EXTENDED in status.data and node and (held := status.obj(_EXTENDED).text("resourceClaimName")):
+        claims += (PodClaim(_EXTENDED, held, True),)
     return _new_pod(
         meta=read_meta(root),
         labels=labels,
@@ -168,7 +180,7 @@ def parse_pod(raw: object) -> Pod:
         priority=common.priority,
         phase=sys.intern(status.text("phase")),
         gates=common.gates,
-        claims=_pod_claims(spec, status, unsupported),
+        claims=claims,
         node_selector=common.node_selector,
         node_affinity=affinity.nodes,
         tolerations=common.tolerations,
@@ -238,6 +250,8 @@ def _common_part(metadata: Reader, spec: Reader, status: Reader, resizes: list[o
         wanted.pop(field, None)
     for field in _OWN_STATUS:
         reported.pop(field, None)
+    if _EXTENDED in reported:
+        reported[_EXTENDED] = {}
     owned = {
         "namespace": metadata.data.get("namespace"),
         "ownerReferences": metadata.data.get("ownerReferences"),
@@ -250,6 +264,7 @@ def _common(part: Reader) -> _Common:
     resources, counts, host_ports, features = _read_containers(part)
     node_selector, tolerations = _read_node_rules(spec)
     controller, owner_uid = _controller(part.obj("metadata"))
+    has_claims = spec.has("resourceClaims") or _EXTENDED in part.data["status"]
     return _Common(
         resources=resources,
         counts=counts,
@@ -266,7 +281,7 @@ def _common(part: Reader) -> _Common:
         group=_pod_group(spec),
         ends=spec.text("restartPolicy") in ("Never", "OnFailure") or spec.has("activeDeadlineSeconds"),
         grace=spec.integer("terminationGracePeriodSeconds", 30),
-        containers=read_containers(spec) if controller and spec.has("resourceClaims") else None,
+        containers=read_containers(spec) if controller and has_claims else None,
     )
 
 

@@ -15,7 +15,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import Steps, at_once, catch_up
 from sharing_affinity.engine.placement.attempt import Attempt, IsClosed
 from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, surplus, tally
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -80,6 +80,10 @@ def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
 
 
 def mover_of(state: ClusterState, pod: Pod) -> Mover:
+    """The claim that kube-scheduler has made for extended resources stands for those of the conversion."""
+    if any(entry.by_scheduler for entry in pod.claims) and (node := state.nodes.get(pod.node_name)):
+        claimed = {claim.meta.name for claim in for_resources(state, pod, node)}
+        pod = replace(pod, requests={name: n for name, n in pod.requests.items() if name not in claimed})
     return Mover(pod, tuple(claim for claim in state.claims_of(pod) if claim.owner_pod == pod.meta.uid))
 
 

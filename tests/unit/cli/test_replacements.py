@@ -231,6 +231,44 @@ def test_a_converted_pod_moves_only_while_its_class_converts(cli, label, outcome
     assert dump.outcome(cli) == outcome
 
 
+def from_before_the_conversion():
+    dump = Dump("Deployment")
+    dump.device_class |= o.device_class(config=[o.nic("A")], extendedResourceName=GPU)
+    for spec in (dump.spec, dump.pod["spec"]):
+        del spec["resourceClaims"]
+        spec["containers"][0]["resources"]["limits"] = {GPU: "1"}
+    dump.pod["status"] = {
+        "phase": "Running",
+        "conditions": [{"type": kind, "status": "True"} for kind in ("PodScheduled", "Ready")],
+        "extendedResourceClaimStatus": {"resourceClaimName": "web-0"},
+    }
+    dump.claim["spec"] = {"devices": {"requests": [o.request()]}}
+    return dump
+
+
+@pytest.mark.parametrize(
+    ("name", "subnet", "label", "moves"),
+    [
+        (o.CLASS, "A", "convert", 1),
+        ("copy", "A", "convert", 1),
+        ("other", "B", "convert", 0),
+        (o.CLASS, "A", "", 0),
+    ],
+)
+def test_a_pod_from_before_the_conversion_moves_if_it_gets_an_equal_claim(cli, name, subnet, label, moves):
+    dump = from_before_the_conversion()
+    dump.objects.append(labelled := o.device_class(name, [o.nic(subnet)], extendedResourceName=GPU))
+    labelled["metadata"]["labels"] = {names.EXTENDED_RESOURCES_LABEL: label}
+    assert dump.outcome(cli) == (moves, moves)
+
+
+def test_a_pod_from_before_the_conversion_is_a_victim(cli):
+    dump = from_before_the_conversion()
+    dump.target["spec"], dump.waiters[1]["spec"]["priority"] = {"taints": [TAINT]}, 100
+    found = cli.answer("simulate", "--lock-preemption=evict", "-f", cli.file(*dump.objects, *dump.waiters))
+    assert [victim["name"] for victim in found["pods"][0]["plan"]["victims"]] == ["web-0"]
+
+
 @pytest.mark.parametrize(("deleted", "moves"), [(None, 1), ("2020-01-01T00:00:00Z", 0)])
 def test_nothing_moves_for_a_pod_whose_device_is_being_freed(cli, deleted, moves):
     dump, (claim, pod) = Dump("Deployment"), holder("old", "B", "c/eth1", controller=False)

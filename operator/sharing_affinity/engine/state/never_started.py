@@ -37,7 +37,7 @@ def starts_no_pod(state: ClusterState, device: DeviceId, now: float) -> bool:
             continue
         if key not in state.pods_of_claim:
             if claim.reserved_for and claim.record is None:
-                return False  # no pod names the claim of an extended resource, so its pod may well run
+                return False  # its consumer is not known, and may well run
             continue
         for user in state.pods_of_claim[key]:
             if (pod := state.pods[user]).node_name:

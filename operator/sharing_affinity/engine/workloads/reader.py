@@ -5,7 +5,7 @@ Replicas are counted from the pods, by the rules of their controller. Its status
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import StrEnum
 from functools import cached_property
@@ -41,6 +41,7 @@ class Stay(StrEnum):
     GROUP = "its whole group would restart"
     OTHER_POD = "its controller would now make a different pod"
     OTHER_CLAIM = "its ResourceClaimTemplate is missing or has changed"
+    UNCONVERTED = "its extended resource would not be converted into an equal claim"
     NEW_VOLUME = "its replacement would need a new ephemeral volume"
     QUOTA = "another pod of its namespace waits for a ResourceClaim, and could take its quota"
     LACKING = "its workload lacks an available replica"
@@ -177,11 +178,18 @@ class Workloads:
 
     def successor(self, pod: Pod, held: Claim | None = None) -> Pod:
         """The pod that would be made now (:mod:`successors`). Without a controller, it is made as before."""
-        exempt = opts_out(pod.labels, self._namespaces.get(pod.meta.namespace, {}))
-        classes = {} if exempt else self.converting
+        classes, held = self._classes_for(pod), held or self._by_scheduler(pod)
+        pod = successors.as_admitted(pod)
         if (controller := self._maker(pod)) is not None:
             pod = successors.from_template(pod, controller, classes)
         return successors.converted(pod, classes, held) if pod.scheduled else pod
+
+    def _classes_for(self, pod: Pod) -> successors.Converting:
+        return {} if opts_out(pod.labels, self._namespaces.get(pod.meta.namespace, {})) else self.converting
+
+    def _by_scheduler(self, pod: Pod) -> Claim | None:
+        keys = ((pod.meta.namespace, entry.claim) for entry in pod.claims if entry.by_scheduler)
+        return next(map(self._claims.get, keys), None)
 
     def templates(self, namespace: str, name: str) -> list[Claim]:
         """The claim of a stored template, and then that of the template that the operator would write."""
@@ -200,10 +208,18 @@ class Workloads:
         if (controller := self._maker(pod)) is None or controller.template.node_name:
             return Stay.UNKNOWN
         outdated = controller.revision not in (None, *pod.labels.items()) or not controller.observed
-        if (outdated and controller.kind == "StatefulSet") or self.successor(pod) != pod:
+        admitted, held = successors.as_admitted(pod), self._by_scheduler(pod)
+        alike = successors.converted(admitted, self._classes_for(pod), held) if held else admitted
+        if (outdated and controller.kind == "StatefulSet") or self.successor(pod) != alike:
             return Stay.OTHER_POD
-        if not all(self._gets_again(pod, entry) for entry in pod.claims):
+        if held and not alike.claims:
+            return Stay.UNCONVERTED
+        if not all(self._gets_again(pod, entry) for entry in admitted.claims):
             return Stay.OTHER_CLAIM
+        if held is None or alike == admitted:
+            pod = admitted
+        elif not self._stand_for(held, alike.claims[len(admitted.claims) :]):
+            return Stay.UNCONVERTED
         if successors.is_as_made(pod, controller):
             return pod
         return replace(pod, tolerations=controller.template.tolerations)  # others may be added by hand
@@ -215,6 +231,21 @@ class Workloads:
             return not (claim.owner_pod or claim.meta.deleting)
         made = self.templates(pod.meta.namespace, entry.template)
         return bool(made) and all(_asks(one) == _asks(claim) and not one.meta.deleting for one in made)
+
+    def _stand_for(self, held: Claim, entries: Iterable[PodClaim]) -> bool:
+        """Whether the templates of a conversion ask for the same devices as kube-scheduler's claim."""
+        made = [self.templates(held.meta.namespace, entry.template)[0] for entry in entries]
+        is_plain = not any(one.configs or one.constraints or one.only_joins for one in made)
+        return is_plain and self._devices(made) == self._devices([held])
+
+    def _devices(self, claims: Iterable[Claim]) -> list[str]:
+        """Describe each request without names, because a copy of a class can have the label."""
+        found = []
+        for _, spec in (way for claim in claims for one in claim.requests for way in one.alternatives()):
+            of = self._classes.get(spec.device_class)
+            content = of and (of.selectors, [(config.driver, config.parameters) for config in of.configs])
+            found.append(repr((replace(spec, device_class=""), content)))
+        return sorted(found)
 
 
 def _asks(claim: Claim) -> object:

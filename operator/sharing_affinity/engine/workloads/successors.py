@@ -93,6 +93,12 @@ def _with_rules_of(template: Pod, pod: Pod) -> Pod:
     )
 
 
+def as_admitted(pod: Pod) -> Pod:
+    """The pod without the claim that kube-scheduler has made for its extended resources."""
+    claims = tuple(entry for entry in pod.claims if not entry.by_scheduler)
+    return pod if claims == pod.claims else replace(pod, claims=claims)
+
+
 def converted(pod: Pod, classes: Converting, held: Claim | None) -> Pod:
     """Replace extended resources with claims. ``held`` is the claim that kube-scheduler has made for them.
 

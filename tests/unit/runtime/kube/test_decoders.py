@@ -94,6 +94,7 @@ def with_everything(pod: JSON) -> JSON:
     ]
     reported = {"resources": size, "allocatedResources": {"cpu": "4"}}
     pod["status"] |= {
+        "extendedResourceClaimStatus": {"resourceClaimName": "extended", "requestMappings": []},
         "conditions": [
             *pod["status"].get("conditions", ()),
             *({**condition, "status": "True", "lastTransitionTime": EPOCH} for condition in conditions),
