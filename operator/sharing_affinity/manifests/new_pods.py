@@ -10,8 +10,9 @@ from typing import Final
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.extended_resources import Conversion
-from sharing_affinity.manifests.inventory import Inventory
+from sharing_affinity.manifests.inventory import Inventory, identity_of
 from sharing_affinity.manifests.notes import Notes
+from sharing_affinity.manifests.resource_tolerations import ResourceTolerations
 from sharing_affinity.manifests.runtime_classes import RuntimeClasses
 
 _SYSTEM_PRIORITIES: Final = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
@@ -26,9 +27,10 @@ class PodDefaults:
     """Completes the specs of pods with the PriorityClasses of an inventory."""
 
     def __init__(self, inventory: Inventory) -> None:
-        self._notes = inventory.notes
+        self._notes, self._new_pods = inventory.notes, inventory.new_pods
         self.runtime_classes = RuntimeClasses(inventory)
         self.conversion = Conversion(inventory)
+        self._tolerations = ResourceTolerations(inventory)
         self._classes: dict[str, JSON] = {name: {"priority": n} for name, n in _SYSTEM_PRIORITIES.items()}
         defaults = []
         for document in inventory.of_kind("PriorityClass"):
@@ -46,6 +48,8 @@ class PodDefaults:
         """The completed spec of a pod, or of a template in the document. Raises `BadObject`."""
         note_misspelt(self._notes, document, spec, _FIELDS)
         self.conversion.check(spec)
+        if identity_of(document.raw) in self._new_pods or document.raw["kind"] != "Pod":
+            self._tolerations.note(document, spec)
         added: JSON = {}
         if not spec.has("priority"):
             name = spec.text("priorityClassName")
@@ -60,7 +64,9 @@ class PodDefaults:
 
     def admitted(self, metadata: JSON, spec: JSON) -> JSON:
         """A completed spec, with what admission does only to pods. Raises `BadObject`."""
-        return self.conversion.applied(metadata, self.runtime_classes.applied(spec))
+        return self.conversion.applied(
+            metadata, self.runtime_classes.applied(self._tolerations.applied(spec))
+        )
 
 
 def _with_host_ports(container: Reader) -> JSON:
