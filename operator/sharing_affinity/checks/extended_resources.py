@@ -7,12 +7,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, zip_longest
 from typing import Any, Final
 
 from sharing_affinity.api import DeviceClass, Pod, parse_class, parse_node, parse_pod
 from sharing_affinity.api import extended_resources as conversion
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
+from sharing_affinity.checks.conversion import CHECK as CHECK
+from sharing_affinity.checks.conversion import OPT_OUT, mentions, trials
+from sharing_affinity.checks.conversion.samples import samples
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.manifests.workloads.workload import valid
 from sharing_affinity.runtime.kube import kinds, snapshot
@@ -20,7 +24,6 @@ from sharing_affinity.runtime.kube.client import Client
 
 JSON = dict[str, Any]
 
-CHECK: Final = "conversion"
 _QUOTAS: Final = kinds.Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
 _LIMIT_RANGES: Final = kinds.Kind("LimitRange", "v1", "limitranges", namespaced=True)
 _READ: Final = (kinds.NAMESPACES, kinds.NODES, kinds.PODS, kinds.TEMPLATES, _QUOTAS, _LIMIT_RANGES)
@@ -31,7 +34,6 @@ _INSTALLED: Final = {
     kinds.POLICIES: _GUARD,
     kinds.BINDINGS: _GUARD,
 }
-_OPT_OUT: Final = f"label the namespace {LABEL}=keep"
 
 
 async def check(
@@ -40,13 +42,74 @@ async def check(
     """Say nothing if no class has the label. ``proposed`` are DeviceClasses that count as applied. Unless
     ``installed``, the policies may still come."""
     stored = {raw["metadata"]["name"]: raw for raw in await snapshot.read(client, [kinds.CLASSES])}
+    before = conversion.converting(valid(parse_class, stored.values()))
     for raw in proposed:
         stored[raw["metadata"]["name"]] = with_label_of(stored.get(raw["metadata"]["name"]), raw)
     classes = list(valid(parse_class, stored.values()))
-    if conversion.converting(classes):
+    if converting := conversion.converting(classes):
         objects = await snapshot.read(client, (*_READ, *(_INSTALLED if installed else ())))
-        for finding in findings(classes, objects, installed=installed):
+        # Before an install or upgrade, dry runs would not judge the policy that is to come.
+        of_admission = await _admission(client, converting, before, objects) if installed else []
+        resources = [name for one in converting.values() for name in conversion.resources_of(one)]
+        of_admission += [finding async for finding in mentions.check(client, resources)]
+        for finding in findings(classes, objects, installed=installed, of_admission=of_admission):
             yield finding
+
+
+async def _admission(
+    client: Client,
+    classes: Mapping[str, DeviceClass],
+    before: Mapping[str, DeviceClass],
+    objects: Sequence[JSON],
+) -> list[Finding]:
+    """Send dry runs. ``before`` are the classes that have the label in the cluster."""
+    namespaces = {
+        raw["metadata"]["name"]: raw["metadata"]["labels"]
+        for raw in objects
+        if raw["kind"] == "Namespace"
+        and "deletionTimestamp" not in raw["metadata"]
+        and not conversion.opts_out({}, raw["metadata"]["labels"])
+    }
+    pods = [raw for raw in objects if raw["kind"] == "Pod"]
+    in_turn = zip_longest(*(samples(one, namespaces, pods) for one in classes.values()))
+    active = [
+        name
+        for name, one in before.items()
+        if _is_on(objects) and name in classes and one.extended_resource == classes[name].extended_resource
+    ]
+    chosen = list(filter(None, chain.from_iterable(in_turn)))
+    return [finding async for finding in trials.check(client, chosen, active, namespaces)]
+
+
+def _is_on(objects: Iterable[JSON]) -> bool:
+    found = {raw["kind"] for raw in objects if raw["metadata"]["name"] == conversion.POLICY}
+    return {kinds.MUTATING_POLICIES.kind, kinds.MUTATING_BINDINGS.kind} <= found
+
+
+async def lost_labels(client: Client) -> list[Finding]:
+    """Report a conversion without a class. Other checks say so if the caller may not list these kinds."""
+    needed = (kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS, kinds.CLASSES, kinds.TEMPLATES)
+    sight = await snapshot.look(client, needed, "")
+    return [] if sight.unseen else list(without_class(sight.objects))
+
+
+def without_class(objects: Sequence[JSON]) -> Iterator[Finding]:
+    """The operator's templates show which classes have had the label."""
+    if not _is_on(objects):
+        return
+    classes = conversion.converting(
+        valid(parse_class, (o for o in objects if o["kind"] == kinds.CLASSES.kind))
+    )
+    own = (raw for raw in objects if raw["kind"] == kinds.TEMPLATES.kind and conversion.is_own(raw))
+    former = sorted({raw["metadata"]["name"].partition(".")[2] for raw in own} - classes.keys())
+    remedy = "put the label into the manifest of a class of your own (docs/extended-resources.md)"
+    if not classes:
+        found = f"the conversion is on, but no DeviceClass has the label {LABEL}=convert"
+        found += f"; {some(former)} has lost it" if former else ""
+        yield Finding(CHECK, WRONG, found, f"{remedy}, or turn the conversion off")
+    elif former:
+        found = f"DeviceClass {some(former)} has converted pods, but has lost the label {LABEL}=convert"
+        yield Finding(CHECK, UNKNOWN, found, f"unless that is intended, {remedy}")
 
 
 def with_label_of(stored: JSON | None, proposed: JSON) -> JSON:
@@ -57,7 +120,11 @@ def with_label_of(stored: JSON | None, proposed: JSON) -> JSON:
 
 
 def findings(
-    classes: Sequence[DeviceClass], objects: Iterable[JSON], *, installed: bool = True
+    classes: Sequence[DeviceClass],
+    objects: Iterable[JSON],
+    *,
+    installed: bool = True,
+    of_admission: Sequence[Finding] = (),
 ) -> list[Finding]:
     """Judge the classes with the label by the other objects of a cluster."""
     of_kind: dict[str, list[JSON]] = defaultdict(list)
@@ -80,7 +147,7 @@ def findings(
     found = list(_policies(of_kind)) if installed else []
     converting = conversion.converting(classes)
     for device_class in converting.values():
-        found += _rivals(device_class, classes)
+        found += _rivals(device_class, converting.values())
         for resource in conversion.resources_of(device_class):
             users = [pod for pod in pods if resource in pod.requests]
             found += _quotas(resource, affected(_QUOTAS))
@@ -88,7 +155,8 @@ def findings(
             found += _device_plugins(resource, of_kind["Node"], users)
             found += _earlier_pods(resource, users)
     found += _foreign_templates(of_kind[kinds.TEMPLATES.kind], converting)
-    if all(finding.verdict != WRONG for finding in found):
+    found += of_admission
+    if all(finding.verdict == OK for finding in found):
         resources = some(sorted(conversion.resources_of(one)[0] for one in converting.values()))
         found.insert(0, Finding(CHECK, OK, f"nothing stands against turning {resources} into claims"))
     return list(dict.fromkeys(found))
@@ -109,12 +177,12 @@ def _policies(of_kind: Mapping[str, list[JSON]]) -> Iterator[Finding]:
 
 
 def _rivals(device_class: DeviceClass, classes: Iterable[DeviceClass]) -> Iterator[Finding]:
-    """kube-scheduler and quotas take the newest class of a resource, the policy any that has the label."""
+    """The policy takes any class with the label. A class without it serves only pods that are exempt."""
     resource = device_class.extended_resource
     named = sorted(one.meta.name for one in classes if resource and one.extended_resource == resource)
     if len(named) > 1:
         found = f"DeviceClasses {some(named)} all stand for {resource}, so a pod can get an unexpected one"
-        yield Finding(CHECK, WRONG, found, "give each class its own extendedResourceName")
+        yield Finding(CHECK, WRONG, found, "give each class with the label its own extendedResourceName")
 
 
 def _quotas(resource: str, quotas: Iterable[JSON]) -> Iterator[Finding]:
@@ -126,7 +194,7 @@ def _quotas(resource: str, quotas: Iterable[JSON]) -> Iterator[Finding]:
     ]
     if scoped:
         found = f"ResourceQuota {some(scoped)} has scopes, so it does not count {resource} of converted pods"
-        yield Finding(CHECK, WRONG, found, f"move the resource to a quota without scopes, or {_OPT_OUT}")
+        yield Finding(CHECK, WRONG, found, f"move the resource to a quota without scopes, or {OPT_OUT}")
 
 
 def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[Finding]:
@@ -141,7 +209,7 @@ def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[Finding]:
     ]
     if bounding:
         found = f"LimitRange {some(bounding)} bounds {resource}: it refuses converted pods, or lets all pass"
-        yield Finding(CHECK, WRONG, found, f"use a ResourceQuota for the resource instead, or {_OPT_OUT}")
+        yield Finding(CHECK, WRONG, found, f"use a ResourceQuota for the resource instead, or {OPT_OUT}")
 
 
 def _device_plugins(resource: str, nodes: Iterable[JSON], users: Iterable[Pod]) -> Iterator[Finding]:

@@ -64,7 +64,7 @@ class Conversion:
     def repeated(self, spec: JSON) -> JSON:
         """The spec of a stored pod that is applied again. A converted one loses its resources again."""
         for device_class in self._active:
-            if _entries_of(reader := Reader(spec, "spec", _ANY_POD), device_class):
+            if entries_of(reader := Reader(spec, "spec", _ANY_POD), device_class):
                 spec = converted(reader, device_class)
         return spec
 
@@ -89,7 +89,7 @@ def converted(spec: Reader, device_class: DeviceClass) -> JSON:
     if len(rows) < len(amounts) or not any(map(any, rows)):
         return dict(spec.data)
     entries = {one.text("name") for one in spec.each("resourceClaims")}
-    earlier = _entries_of(spec, device_class)
+    earlier = entries_of(spec, device_class)
     served = [
         any(c.text("name") in earlier for c in one.obj("resources").each("claims")) for one in containers
     ]
@@ -112,7 +112,7 @@ def converted(spec: Reader, device_class: DeviceClass) -> JSON:
     return {**spec.data, **{field: value for field, value in fields.items() if value}}
 
 
-def _entries_of(spec: Reader, device_class: DeviceClass) -> set[str]:
+def entries_of(spec: Reader, device_class: DeviceClass) -> set[str]:
     """The pod's names for the claims of an earlier conversion."""
     shapes = {
         e.text("name"): shape_of(e.text("resourceClaimTemplateName")) for e in spec.each("resourceClaims")

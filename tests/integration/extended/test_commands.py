@@ -27,6 +27,9 @@ def test_from_a_stock_class_to_a_clean_preflight(site, kubeconfig, cli):
         found = [
             one for one in json.loads(out)["findings"] if one["verdict"] != "ok" and one["check"] in checks
         ]
+        untried = [one for one in found if "no dry run has tried" in one["found"]]  # the role creates no pod
+        assert not (untried and "nothing stands against" in out)
+        found = [one for one in found if one not in untried]
         assert argv[0] == "doctor" or code == bool(found)
         return [one["found"] for one in found]
 

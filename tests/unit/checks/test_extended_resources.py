@@ -11,6 +11,8 @@ from harness import recipes
 from sharing_affinity.api import parse_class
 from sharing_affinity.api.extended_resources import POLICY, implicit_name, template
 from sharing_affinity.checks import extended_resources
+from sharing_affinity.checks.conversion import mentions
+from sharing_affinity.checks.conversion.samples import samples
 from sharing_affinity.checks.preflight import adoption
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.replay import Outlook
@@ -91,7 +93,8 @@ def test_nodes_with_a_device_plugin():
 
 
 def test_several_classes_for_one_resource():
-    (found,) = problems(classes=[device_class("newer", labels={})])
+    assert problems(classes=[device_class("stock", labels={})]) == []
+    (found,) = problems(classes=[device_class("newer")])
     assert found.startswith(f"wrong: DeviceClasses newer, {o.CLASS} all stand for {NIC}")
 
 
@@ -117,6 +120,35 @@ def test_a_template_of_somebody_else_that_asks_for_something_else():
     other = {**same, "spec": {"spec": o.claim("c", "B")["spec"]}}
     assert problems(made, same) == []
     assert [f"default/extended-1.{o.CLASS}" in one for one in problems(other)] == [True]
+
+
+def test_a_conversion_without_a_class():
+    def verdicts(*objects):
+        return [one.verdict for one in extended_resources.without_class(objects)]
+
+    assert verdicts(*POLICIES, device_class(labels={})) == ["wrong"]
+    assert verdicts(*POLICIES, device_class()) == verdicts(device_class(labels={})) == []
+
+
+@pytest.mark.parametrize(
+    ("rego", "count"),
+    [(f'limits["{NIC}"] > 1', 1), (f'limits["{NIC}-fast"]', 0), (f'limits["{NIC}"]; spec.resourceClaims', 0)],
+)
+def test_policies_that_mention_the_resource(rego, count):
+    policy = {
+        "kind": "ConstraintTemplate",
+        "metadata": {"name": "one"},
+        "spec": {"targets": [{"rego": rego}]},
+    }
+    assert len(list(mentions.findings([policy], [NIC]))) == count
+
+
+def test_each_namespace_is_tried_before_a_second_workload():
+    pods = [pod(name, "node-a", {"app": name[0]}) for name in ("a1", "a2", "b1")]
+    for raw in pods:
+        raw["metadata"]["ownerReferences"] = [{"name": raw["metadata"]["labels"]["app"]}]
+    chosen = samples(parse_class(device_class()), ["empty", "default"], [pod("kept", labels=x.KEEP), *pods])
+    assert [one.metadata.get("labels") for one in chosen] == [{"app": "a"}, None, {"app": "b"}]
 
 
 # The replay of an adoption.
@@ -188,16 +220,10 @@ def test_pods_of_two_classes_that_share_a_device_today():
 def test_the_page_for_nvidia_leads_to_a_clean_preflight(cli):
     page = (recipes.EXAMPLES.parent / "docs/nvidia.md").read_text()
     blocks = (yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL))
-    shown = {block.get("kind"): block for block in blocks}
-    name, key, value = re.search(r"kubectl label deviceclass (\S+) (\S+)=(\S+)", page).groups()
+    _, own, driver, short = blocks
     stock = recipes.objects("nvidia-time-slicing", "DeviceClass", "Node", "ResourceSlice")
-    labelled = [
-        {**raw, "metadata": {"name": name, "labels": {key: value}}}
-        if raw["metadata"]["name"] == name
-        else raw
-        for raw in stock
-    ]
-    proposal = adoption.Proposal((name,), (shown["SharingAffinityDriver"],))
+    labelled = [*stock, own]
+    proposal = adoption.Proposal((driver["metadata"]["name"],), (driver,))
 
     def verdicts(*live):
         return {one.verdict for one in adoption.findings(live, proposal, Options(), "default")}
@@ -205,9 +231,10 @@ def test_the_page_for_nvidia_leads_to_a_clean_preflight(cli):
     running = pod("running", "node-g", resource="nvidia.com/gpu")
     assert verdicts(*stock) == verdicts(*labelled, running) == {"ok"}
     assert "wrong" in verdicts(*stock, running)
+    assert "would wait, unless" not in str(list(adoption.findings(labelled, proposal, Options(), "default")))
     pods = [
         x.pod(name, x.container({resource: 1}))
         for name, resource in (("a", "nvidia.com/gpu"), ("b", "example.com/gpu-short"))
     ]
-    found = cli.answer("simulate", "-f", cli.file(*labelled, *proposal.objects, shown["DeviceClass"], *pods))
+    found = cli.answer("simulate", "-f", cli.file(*labelled, *proposal.objects, short, *pods))
     assert [device["lock"]["gpu"] for device in found["devices"]] == ["None", "TimeSlicing:Short"]

@@ -49,6 +49,7 @@ async def check(
         findings.append(await _rights(client, driver, account))
     findings += await seen("drivers", drivers.drivers(client, driver, options))
     findings += await seen(extended_resources.CHECK, extended_resources.check(client))
+    findings += await extended_resources.lost_labels(client)
     findings += await autoscaling.check(client, driver, options)
     findings += await kueue.check(client, driver, lease, options)
     return findings + await seen("runtime", runtimes(client))

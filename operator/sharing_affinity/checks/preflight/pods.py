@@ -8,22 +8,19 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterator, Sequence
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.api import Pod, parse_node, parse_pod, quantity
+from sharing_affinity.checks.dry_run import CLASS_NEEDS_QUOTA, dry_run
 from sharing_affinity.checks.preflight.workloads import Workload
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.nodes import static_reason
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import NODES
 from sharing_affinity.runtime.scaling.placeholder_writes import GATES_REMEDY
 
 _API_SERVERS: Final = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
-#: The status does not tell refusals apart, only the message does.
-_NO_PERMISSION: Final = 'cannot create resource "pods"'
-_CLASS_NEEDS_QUOTA: Final = "insufficient quota to match these scopes"
 _AGAIN: Final = "then check your settings with --manifests"
 
 
@@ -45,7 +42,7 @@ async def admission(
             changes = [*_changes(workload, admitted, schedulers, found, verdict)]
             for finding in changes or [Finding("pods", OK, found)]:
                 yield finding
-        elif _CLASS_NEEDS_QUOTA in refusal:
+        elif CLASS_NEEDS_QUOTA in refusal:
             yield Finding("pods", WRONG, f"{found}: {refusal}", "add a ResourceQuota for the priority class")
         elif exists:
             yield Finding("pods", WRONG, f"{found}: {refusal}", f"change the rule or the pods, {_AGAIN}")
@@ -75,26 +72,11 @@ async def _admit(client: Client, workload: Workload, namespace: str) -> tuple[Po
         client, f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}"
     ):
         del spec["serviceAccountName"]
-    admitted, refusal = await _dry_run(client, namespace, {**workload.raw, "spec": spec})
-    if _CLASS_NEEDS_QUOTA in refusal and workload.brings_quota:
-        return await _dry_run(client, namespace, {**workload.raw, "spec": {**spec, "priorityClassName": ""}})
-    return admitted, refusal
-
-
-async def _dry_run(client: Client, namespace: str, pod: dict[str, Any]) -> tuple[Pod | None, str]:
-    try:
-        answer = await client.request(
-            "POST", f"/api/v1/namespaces/{namespace}/pods", params={"dryRun": "All"}, body=pod
-        )
-    except ApiError as error:
-        if error.status in (401, 429) or _NO_PERMISSION in error.message:
-            raise
-        return None, " ".join(error.message.split())
-    except NoAnswerError as error:  # these two refusals have status 500
-        if _CLASS_NEEDS_QUOTA not in str(error) and "failed calling webhook" not in str(error):
-            raise
-        return None, str(error).split(": 500 ", 1)[-1]
-    return parse_pod(answer), ""
+    admitted, refusal = await dry_run(client, namespace, {**workload.raw, "spec": spec})
+    if CLASS_NEEDS_QUOTA in refusal and workload.brings_quota:
+        spec["priorityClassName"] = ""
+        admitted, refusal = await dry_run(client, namespace, {**workload.raw, "spec": spec})
+    return parse_pod(admitted) if admitted else None, refusal
 
 
 async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:

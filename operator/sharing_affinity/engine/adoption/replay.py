@@ -145,11 +145,12 @@ class Replay:
 
     def _extended_resources(self) -> Iterator[Effect]:
         state, fenced = self._trial.state, {}
+        converted = {one.extended_resource for one in self._workloads.converting.values()}
         for resource, name in state.extended.items():
             reach = self._trial.reach(RequestSpec(name, (), "ExactCount", 1, False, (), {}))
             if reach.adopted and not reach.ordinary:
                 fenced[resource] = name
-                if resource == state.classes[name].extended_resource and not state.classes[name].converts:
+                if resource == state.classes[name].extended_resource and resource not in converted:
                     self.unconverted.append((name, resource))
         yield from self._converting_classes()
         for pod in self._pods:

@@ -1,0 +1,9 @@
+"""How the conversion of extended resources gets along with the admission of other programs."""
+
+from typing import Final
+
+from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL
+
+CHECK: Final = "conversion"
+OPT_OUT: Final = f"label the namespace {EXTENDED_RESOURCES_LABEL}=keep"
+EXTEND_RULE: Final = f"let the rule read spec.resourceClaims too (docs/neighbours.md), or {OPT_OUT}"
