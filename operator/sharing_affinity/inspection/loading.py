@@ -35,6 +35,11 @@ from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
 from sharing_affinity.manifests.new_pods import PodDefaults
 
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
+_SCHEMAS = {
+    names.NODE_GROUP_KIND: (names.NODE_GROUP_PLURAL, ("",)),
+    names.DRIVER_KIND: (names.DRIVER_PLURAL, ("spec.lockLimits", "spec.acceptedValues")),
+}
+"""By kind, the fields whose mistakes only the schema finds."""
 _NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "HorizontalPodAutoscaler", "PriorityClass", "RuntimeClass")
 
 
@@ -195,7 +200,7 @@ class _Loader:
             unknown = [f"spec.{path}" for path in claim_templates.checked(raw).unsupported]
             simulation.templates[key] = raw
             self._engine.observe(Applied(raw), EPOCH)
-        elif kind == names.NODE_GROUP_KIND and document.origin and not self._fits_schema(document):
+        elif kind in _SCHEMAS and document.origin and not self._fits_schema(document):
             return
         elif kind not in _NOT_FOR_THE_ENGINE:
             if problem := self._engine.observe(Applied(raw), EPOCH).problem:
@@ -216,13 +221,14 @@ class _Loader:
         return verdict.refused
 
     def _fits_schema(self, document: Document) -> bool:
-        """Check a node group as the API server would, and note its mistakes."""
+        """Check an object as the API server would, and note its mistakes."""
         inventory, valid = self._inventory, True
-        schema = crd_schema.schema_of(names.NODE_GROUP_PLURAL)
+        plural, fields = _SCHEMAS[document.raw["kind"]]
+        schema = crd_schema.schema_of(plural)
         for path, problem in crd_schema.SchemaChecker().check(crd_schema.as_stored(document.raw), schema):
             if problem.startswith(crd_schema.UNKNOWN_FIELD):
                 inventory.notes.add(document, path, problem)
-            else:
+            elif path.startswith(fields):
                 inventory.problems.append(document.describe(path, problem))
                 valid = False
         return valid
