@@ -10,7 +10,7 @@ from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
 from sharing_affinity.engine.reports.waiting import Category, Waiting
-from sharing_affinity.inspection import unstarted_holders
+from sharing_affinity.inspection import bounds, unstarted_holders
 from sharing_affinity.inspection.preemption import pod_fields
 from sharing_affinity.inspection.simulation import JSON, Simulation
 
@@ -37,6 +37,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
                 "driver": name or None,
                 **_devices(own),
                 **_never_started(simulation, own),
+                **bounds.describe(simulation, name, own),
                 "waiting": _waiting(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
                 "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],

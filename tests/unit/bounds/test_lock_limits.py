@@ -159,10 +159,12 @@ def test_a_limit_below_the_use_disturbs_nobody_and_its_end_wakes_all(count):
     assert w.devices("waiter")
 
 
-def test_full_devices_do_not_hide_the_limit():
-    w = Bounded(bounded(2), count=1, devices=3)
+@pytest.mark.parametrize("devices", [2, 3])
+def test_full_devices_do_not_hide_the_limit(devices):
+    w = Bounded(bounded(2), count=1, devices=devices)
     assert [bool(w.start(name, "A", slots="4")) for name in "abc"] == [True, True, False]
     assert LIMIT in w.answers["c"].message
+    assert "had 0 free" in w.answers["c"].message
     assert [one.category for one in w.engine.waiting_pods()] == ["user"]
 
 

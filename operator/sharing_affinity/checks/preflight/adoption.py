@@ -13,6 +13,7 @@ from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources
+from sharing_affinity.checks.preflight import bounds
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Denied, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
@@ -80,7 +81,7 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
             live += await snapshot.read(client, [kinds.NAMESPACES])
     if any("schedulingGroup" in raw["spec"] for raw in live if raw["kind"] == "Pod"):
         live += await snapshot.read(client, [kinds.POD_GROUPS])
-    fences = await _fences(client, options) if proposal.drivers else []
+    fences = await _fences(client, options) if _need_rules(proposal.drivers, live) else []
     pods = (raw for raw in live if raw["kind"] == "Pod" and raw["spec"].get("resourceClaims"))
     controllers = await workloads.read(client, controllers_to_read(valid(parse_pod, pods)))
     unread = [
@@ -89,6 +90,11 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
     ]
     namespace = await client.login.namespace()
     return [*fences, *conversion, *unread, *findings(live, proposal, options, namespace, controllers)]
+
+
+def _need_rules(drivers: Iterable[str], live: Iterable[JSON]) -> bool:
+    """A driver that publishes SharingAffinitySlices taints its devices itself."""
+    return bool(set(drivers) - {raw["spec"]["driver"] for raw in live if raw["kind"] == kinds.METADATA.kind})
 
 
 async def _fences(client: Client, options: Options) -> list[Finding]:
@@ -129,6 +135,9 @@ def findings(
     if proposal.drivers:
         claims = parse_templates(templates)
         outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
+        of_bounds, beyond_limits = bounds.check(engine, claims, proposal.drivers, controllers)
+        yield from of_bounds
+        outlook = _both(outlook, beyond_limits)
     if before:
         # The operator writes its own templates again when their class changes.
         claims = parse_templates(raw for raw in templates if not is_own(raw))
@@ -160,7 +169,7 @@ def _changed(live: Iterable[JSON], proposal: Proposal) -> dict[str, DeviceClass]
 
 
 def _both(adoption: Outlook, change: Outlook) -> Outlook:
-    """Add the effects of changed classes on the objects that the adoption does not list already."""
+    """Add the effects of classes or limits on the objects that the adoption does not list already."""
     listed = {(effect.kind, effect.name) for effect in adoption.effects}
     more = (effect for effect in change.effects if (effect.kind, effect.name) not in listed)
     return replace(adoption, effects=(*adoption.effects, *more), tried=max(adoption.tried, change.tried))

@@ -29,6 +29,7 @@ def show(content: JSON, *, wide: bool) -> None:
         if withdrawn := driver["unusable"].get("Withdrawn"):
             print(f"{withdrawn} device(s) are in use, and withdrawn. `locks` lists their holders.\n")
         _show_locks(driver["locks"], wide)
+        _show_bounds(driver, wide)
         if "neverStarted" in driver:
             _show_never_started(driver["neverStarted"], wide)
         if "devicesOnly" not in content:
@@ -91,6 +92,19 @@ def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
         formats.table("", ("LOCK", "DEVICES", "CLAIMS", "RESOURCE", "USED", "STRANDED", "USE"), rows)
     if not wide and locks[LOCKS:]:
         print(f"{len(locks) - LOCKS} more lock(s) are shown with -o wide.\n")
+
+
+def _show_bounds(driver: JSON, wide: bool) -> None:
+    rows = [
+        (one["namespace"], str(one["devices"]), str(one["limit"])) for one in driver.get("lockLimits", ())
+    ]
+    if rows:
+        formats.table("", ("NAMESPACE", "DEVICES", "LOCK LIMIT"), rows if wide else rows[:LOCKS])
+    if not wide and rows[LOCKS:]:
+        print(f"{len(rows) - LOCKS} more namespace(s) are shown with -o wide.\n")
+    if locks := [_lock(lock) for lock in driver.get("notAccepted", ())]:
+        listed = ", ".join(locks) if wide else keys.some(locks)
+        print(formats.wrap(f"No claim can join locks whose values are not accepted: {listed}."), end="\n\n")
 
 
 def _pod(pod: JSON) -> str:

@@ -142,16 +142,17 @@ class Headroom:
         return Cause.LOCK_LIMIT(driver=driver, limit=self.limits[driver], held=self._count(driver))
 
     def blamed(self, verdict: NodeVerdict, *, fits_without: bool) -> NodeVerdict:
-        """Name the limit if the pod ``fits_without`` it, or if waiting for a clean device is in vain."""
+        """Name the limit if the pod ``fits_without`` it, or if a clean device would not help."""
         for driver in self.short():
             own = [device for device in verdict.devices if device.driver == driver]
             suitable = [device for device in own if device.reason.cause is Cause.TOGETHER]
             clean = [device for device in suitable if self._is_clean(device)]
             in_vain = not self.left(driver) and suitable == clean
             taken = [device for device in own if in_vain and device.reason.cause in _TAKEN]
-            if (fits_without and clean) or any(device.reason == verdict.reason for device in taken):
-                finding = self.finding(driver)
-                devices = (replace(one, reason=finding) if one in clean else one for one in verdict.devices)
+            full = [device for device in own if in_vain and device.reason.cause is Cause.NO_CAPACITY]
+            if (fits_without and clean) or any(device.reason == verdict.reason for device in taken + full):
+                finding, barred = self.finding(driver), {*clean, *taken}
+                devices = (replace(one, reason=finding) if one in barred else one for one in verdict.devices)
                 return NodeVerdict(verdict.node, finding, tuple(devices))
         return verdict
 
