@@ -71,6 +71,13 @@ def test_simulate_plays_repacking(cli):
     assert cli.run("explain", "pod", "waiter", "-f", file, "--repack=true")[0] == 0
 
 
+@pytest.mark.parametrize(("limit", "moves"), [(3, 1), (2, 0)])
+def test_no_pod_moves_that_could_not_return_within_its_lock_limit(cli, limit, moves):
+    other = o.claim("waiter", "W", namespace="other"), o.pod("waiter", namespace="other")
+    file = cli.file(*machines(3), *running(), *other, o.affinity_driver([], lockLimits={"default": limit}))
+    assert len(cli.answer("simulate", "-f", file, "--repack=true").get("moves", ())) == moves
+
+
 def test_no_pod_moves_to_a_device_on_which_no_pod_starts(cli):
     def moved_to(phase):
         status = {"phase": phase, "startTime": "2025-01-01T00:00:00Z"}
