@@ -47,9 +47,8 @@ async def check(
         stored[raw["metadata"]["name"]] = with_label_of(stored.get(raw["metadata"]["name"]), raw)
     classes = list(valid(parse_class, stored.values()))
     if converting := conversion.converting(classes):
-        objects = await snapshot.read(client, (*_READ, *(_INSTALLED if installed else ())))
-        # Before an install or upgrade, dry runs would not judge the policy that is to come.
-        of_admission = await _admission(client, converting, before, objects) if installed else []
+        objects = await snapshot.read(client, (*_READ, *_INSTALLED))
+        of_admission = await _admission(client, converting, before, objects)
         resources = [name for one in converting.values() for name in conversion.resources_of(one)]
         of_admission += [finding async for finding in mentions.check(client, resources)]
         for finding in findings(classes, objects, installed=installed, of_admission=of_admission):
