@@ -195,6 +195,16 @@ def test_no_command_gives_a_verdict_on_the_cluster_to_a_tenant(story: Story, tmp
         assert says in said
 
 
+def test_cleanup_names_the_kinds_that_it_could_not_search(story: Story) -> None:
+    groups = ["", "resource.k8s.io", "sharingaffinity.dev", "coordination.k8s.io"]
+    reader = story.caller(
+        "reader", rules=[{"apiGroups": groups, "resources": ["*"], "verbs": ["get", "list"]}]
+    )
+    code, _, said = command("cleanup", reader)
+    assert code != 0
+    assert "mutatingadmissionpolicybindings.admissionregistration.k8s.io: permission denied, so more" in said
+
+
 def test_a_pod_that_waits_and_one_that_is_not_there(story: Story) -> None:
     admin = story.cluster.kubeconfig
     story.hold(story.namespace, "also", "c", "eth2")

@@ -85,17 +85,20 @@ def teams():
 
 def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
     kubeconfig, site, neighbour = teams
-    site.publish(site.node("n1"), ("eth1", "eth2"), extractors=[SUBNET])
+    site.publish(site.node("n1"), ("eth1", "eth2", "eth3"), extractors=[SUBNET])
+    site.declare(lockLimits={"default": 1}, acceptedValues={"subnet": ["blue", "green", "red"]})
     alice, blue = Tenant(site, "edit"), site.claim_spec("blue")
     field = f'field "subnet" in a config of kind NICConfig (API group {GROUP}) for driver {site.driver}'
     misspelt = {"apiVersion": f"{GROUP}/v1", "kind": "NICConfig", "subent": "blue"}
     mistakes = {
         "no-value": (site.claim_spec(None), [field], blue),
         "misspelt": (site.claim_spec(config=misspelt), [field, 'is not read; did you mean "subnet"?'], blue),
+        "not-accepted": (site.claim_spec("bleu"), ["subnet is not accepted", "blue"], blue),
+        "many-locks": (site.claim_spec("green"), ["lock limit", "use the values of a locked device"], blue),
         "large-share": (
             site.claim_spec("blue", slots=15),
-            ["asks for 15 of slots", "had 14 free", "at most 14"],
-            site.claim_spec("blue", slots=14),
+            ["asks for 15 of slots", "had 12 free", "at most 12"],
+            site.claim_spec("blue", slots=12),
         ),
     }
 

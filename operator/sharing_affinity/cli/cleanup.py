@@ -7,7 +7,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
     from sharing_affinity.api.cordons import DeviceName
@@ -61,7 +61,10 @@ async def _run(client: Client, args: argparse.Namespace) -> int:
     remover = leftovers.Remover(client)
     problems = [await remover.remove(one) if args.yes else one.obstacle for one in found]
     _show(args, found, problems, fenced, cordoned)
-    return FINDINGS if any(problems) or (found and not args.yes) else GOOD
+    code = FINDINGS if any(problems) or (found and not args.yes) else GOOD
+    if unseen := ", ".join(kind.resource for kind in await leftovers.unseen(client)):
+        raise CommandError(f"cannot list {unseen}: permission denied, so more may be left", code or NO_ACCESS)
+    return code
 
 
 def _show(

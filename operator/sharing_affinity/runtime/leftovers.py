@@ -195,6 +195,11 @@ async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> l
     ]
 
 
+async def unseen(client: Client) -> tuple[Kind, ...]:
+    """The kinds that `find` skips, because the caller may not list them."""
+    return (await snapshot.look(client, (NODE_GROUPS, MUTATING_BINDINGS, TEMPLATES), "default")).unseen
+
+
 async def _if_allowed(client: Client, kind: Kind) -> list[dict[str, Any]]:
     try:
         return await snapshot.read(client, [kind])
