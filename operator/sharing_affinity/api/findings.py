@@ -474,7 +474,7 @@ class Cause(Enum):
     REQUEST_POLICY = ("device {problem}", "ask for an amount that the device's policy allows", Actor.OWNER)
     LOCK_LIMIT = (
         "the pod would exceed its namespace's lock limit for driver {driver} (limit {limit}, in use {held})",
-        "use the values of a locked device that has room, end the namespace's pods on one device, or ask an "
+        "use the values of a locked device that has room, free devices that the namespace uses, or ask an "
         "administrator to raise spec.lockLimits of SharingAffinityDriver {driver}",
         Actor.OWNER,
     )
