@@ -1,6 +1,7 @@
 """Repacking harms no workload in seeded histories with the real controllers and kube-scheduler.
 
-`HISTORY_SEEDS=7,20-29` plays these seeds in the short test, and prints all their timelines (pytest -s).
+`HISTORY_SEEDS=7,20-29` plays these seeds in the short test, and prints all their timelines (pytest -s). From
+seed 1000 on, two teams share the devices under lock limits and accepted values.
 """
 
 import os
@@ -8,7 +9,7 @@ import os
 import pytest
 from harness.priorities import cluster_with_priorities
 from harness.real_controllers.batch import play
-from harness.real_controllers.steps import seeds_in
+from harness.real_controllers.steps import WITH_BOUNDS, seeds_in
 
 pytestmark = pytest.mark.integration
 
@@ -18,12 +19,19 @@ def test_some_histories():
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        assert judged(range(40), at_once=20).served >= 5
+        outcome = judged([*range(WITH_BOUNDS, WITH_BOUNDS + 6), *range(40)], at_once=23)
+        assert outcome.served >= 5
+        assert len(outcome.bounds) == 2
 
 
 @pytest.mark.long
 def test_300_histories():
     assert judged(range(300), at_once=30).served >= 50
+
+
+@pytest.mark.long
+def test_60_histories_with_bounds():
+    assert len(judged(range(WITH_BOUNDS, WITH_BOUNDS + 60), at_once=30).bounds) == 2
 
 
 def judged(seeds, **options):

@@ -1,7 +1,7 @@
 """A rollout finishes or names a remedy that works, and `simulate` foresees which, with the real controllers.
 
 `ROLLOUT_SEEDS=7,20-29,agents` plays these seeds and examples in the short test, and prints all their
-timelines (pytest -s).
+timelines (pytest -s). From seed 1000 on, the namespace is at its lock limit.
 """
 
 import os
@@ -11,7 +11,7 @@ from harness.priorities import cluster_with_priorities
 from harness.real_controllers.rollouts.batch import play
 from harness.real_controllers.rollouts.examples import EXAMPLES
 from harness.real_controllers.rollouts.situations import draw
-from harness.real_controllers.steps import seeds_in
+from harness.real_controllers.steps import WITH_BOUNDS, seeds_in
 
 pytestmark = pytest.mark.integration
 
@@ -33,6 +33,11 @@ def test_some_rollouts():
 @pytest.mark.long
 def test_100_rollouts():
     assert len(judged(map(draw, range(100)), at_once=20, rest=LONG_REST).in_vain) <= 10
+
+
+@pytest.mark.long
+def test_20_rollouts_at_the_lock_limit():
+    judged(map(draw, range(WITH_BOUNDS, WITH_BOUNDS + 20)), at_once=20, rest=LONG_REST)
 
 
 def judged(situations, **options):

@@ -6,13 +6,15 @@ from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 
-from harness.real_controllers.judge import breaches
+from harness.real_controllers.bounds import steps as with_bounds
+from harness.real_controllers.bounds.judge import refusals
+from harness.real_controllers.bounds.player import TeamsPlayer
 from harness.real_controllers.lanes import side_by_side
 from harness.real_controllers.moves import first_moves, moves_of
 from harness.real_controllers.operator import Operator
 from harness.real_controllers.player import Player, namespace_of
 from harness.real_controllers.record import node_of, runs
-from harness.real_controllers.steps import draw
+from harness.real_controllers.steps import WITH_BOUNDS, draw
 from harness.real_controllers.timeline import timeline
 
 
@@ -24,10 +26,14 @@ class Outcome:
     served: int = 0
     inputs: Counter = field(default_factory=Counter)
     excuses: Counter = field(default_factory=Counter)
+    bounds: Counter = field(default_factory=Counter)
     faults: list = field(default_factory=list)
 
     def __str__(self):
-        lines = [f"inputs: {dict(self.inputs.most_common())}"]
+        lines = [
+            f"inputs: {dict(self.inputs.most_common())}",
+            f"histories that met a bound: {dict(self.bounds)}",
+        ]
         lines += [f"{self.moves} moves, {self.served} waiters served, {self.excuses.total()} excuses"]
         return "\n".join(lines + [f"{number:5} {name}" for name, number in sorted(self.excuses.items())])
 
@@ -37,12 +43,19 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
     outcome = Outcome()
     with Operator(kubeconfig) as operator:
         report = partial(_report, outcome, verbose, operator.faults)
+        histories = (draw(seed) if seed < WITH_BOUNDS else with_bounds.draw(seed) for seed in seeds)
         # Only 8 plans repack at a time, so the lanes begin apart.
-        asyncio.run(
-            side_by_side(cluster, operator, map(draw, seeds), Player, report, at_once=at_once, apart=3)
-        )
+        asyncio.run(side_by_side(cluster, operator, histories, _player, report, at_once=at_once, apart=3))
     outcome.faults += operator.faults
     return outcome
+
+
+def _kind_of_player(history):
+    return Player if history.seed < WITH_BOUNDS else TeamsPlayer
+
+
+def _player(history, *arguments):
+    return _kind_of_player(history)(history, *arguments)
 
 
 def _report(outcome, verbose, operator_faults, history, record):
@@ -50,7 +63,8 @@ def _report(outcome, verbose, operator_faults, history, record):
     outcome.moves += len(moves)
     outcome.served += sum(_has_served(record, move.plan) for move in first_moves(moves))
     outcome.inputs.update(one.action for one in record.inputs)
-    for promise, breach in breaches(record):
+    outcome.bounds.update(refusals(record))
+    for promise, breach in _kind_of_player(history).breaches(record):
         line = f"seed {history.seed}: {promise}: {breach.text}"
         if breach.excuse:
             outcome.excuses[f"{promise}: {breach.excuse.name}"] += 1

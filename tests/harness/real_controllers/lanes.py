@@ -6,7 +6,7 @@ from functools import partial
 from harness.background import in_background
 from harness.real_controllers.clock import Clock
 from harness.real_controllers.kubelets import SlowKubelets
-from harness.real_controllers.player import namespace_of
+from harness.real_controllers.player import NEIGHBOUR, namespace_of
 from harness.real_controllers.record import Record
 from harness.week.feed import follow
 from sharing_affinity.runtime.kube.client import Client
@@ -24,7 +24,7 @@ async def side_by_side(cluster, operator, histories, make_player, report, *, at_
         def see(kind, changes):
             for body, there in changes:
                 body["metadata"].pop("managedFields", None)
-                if record := records.get(body["metadata"]["namespace"]):
+                if record := records.get(body["metadata"]["namespace"].removesuffix(NEIGHBOUR)):
                     record.see(kind, body, there)
                 if kind == "Pod":
                     kubelets.see(body, there)

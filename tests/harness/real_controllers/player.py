@@ -12,6 +12,7 @@ from math import inf
 from e2e import local
 from e2e.api import STRATEGIC_PATCH
 from harness import apps
+from harness.adopted import DRIVERS
 from harness.operator import MERGE, Site
 from harness.real_controllers import manifests
 from harness.real_controllers.judge import breaches
@@ -33,6 +34,8 @@ from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.evictions import eviction
 
 SKIPPED = "skipped"
+NEIGHBOUR = "-neighbour"
+"""Ends the name of a second namespace of a history."""
 PATIENCE = 400
 """Beats after the last step or move in which a pod may still start. They outlast all deadlines of a plan."""
 _LINGER = 60
@@ -44,17 +47,22 @@ def namespace_of(seed):
 
 
 class Player:
-    def __init__(self, history, record, cluster, client, clock, kubelets, operator):
+    breaches = staticmethod(breaches)
+
+    def __init__(self, history, record, cluster, client, clock, kubelets, operator, namespace=""):
         self._history, self._record, self._cluster, self._client = history, record, cluster, client
         self._clock, self._kubelets, self._operator = clock, kubelets, operator
-        self._namespace = namespace_of(history.seed)
+        self._namespace = namespace or namespace_of(history.seed)
         self._apps, self._revisions, self._nodes, self._numbers = {}, {}, {}, count(1)
         self._templates = self._path("resource.k8s.io/v1", "resourceclaimtemplates")
         self._budgets = self._path("policy/v1", "poddisruptionbudgets")
 
-    async def play(self):
+    async def set_up(self):
         await asyncio.to_thread(self._prepare)
         await self._send("POST", self._templates, apps.template(manifests.GPU, self._gpus.claim_spec(None)))
+
+    async def play(self):
+        await self.set_up()
         for step in self._history.steps:
             move = await self._moment(step)
             for target in self._targets(step.target, move):
@@ -67,7 +75,7 @@ class Player:
             record.shifted(max([steps_ended, *(move.version for move in moves_of(record))]), PATIENCE) == inf
         ):
             planning = any(plan.ended == inf for plan in plans_of(record))
-            if not planning and not any(one.may_heal and not one.excuse for _, one in breaches(record)):
+            if not planning and not any(one.may_heal and not one.excuse for _, one in self.breaches(record)):
                 return
             await self._clock.wait(4)
 
@@ -79,12 +87,18 @@ class Player:
         for name in list(self._apps):
             await self.delete(name)
         await self._send("DELETE", self._budgets)
-        for site in (self._nics, self._gpus):
-            await asyncio.to_thread(site.close)
+        await asyncio.to_thread(self._close_sites)
+
+    def _close_sites(self):
+        self._nics.close()
+        self._gpus.close()
 
     def _prepare(self):
         self._cluster.request("POST", "/api/v1/namespaces", {"metadata": {"name": self._namespace}})
         local.wait_usable(self._cluster, self._namespace)
+        self._make_sites()
+
+    def _make_sites(self):
         self._nics = Site(self._cluster, self._namespace)
         self._gpus = Site(self._cluster, f"{self._namespace}gpu")
 
@@ -116,6 +130,8 @@ class Player:
             return
         hit = {app_of(self._record.lives("Pod")[uid][0].body) for uid in self._record.drained - drained}
         hit |= {step.target} & self._revisions.keys()
+        if step.action in ("limit", "accept"):
+            hit = {app_of(pod) for pod in self._record.before("Pod")}
         nodes = {node for name, node in self._nodes.items() if name == step.target}
         self._record.inputs.append(
             Input(step.action, str(step), began, await self._clock.version(), hit, nodes)
@@ -172,6 +188,12 @@ class Player:
 
     async def restart(self, how):
         await self._operator.restart(kill=how == "kill")
+
+    async def _bound(self, **spec):
+        if not self._record.lives("SharingAffinityDriver"):
+            await asyncio.to_thread(self._nics.declare)
+        stored = await self._send("PATCH", f"{DRIVERS}/{self._nics.driver}", {"spec": spec})
+        self._record.see(stored["kind"], stored)
 
     # --- workloads ---
 
@@ -265,7 +287,9 @@ class Player:
         return self._revisions[name][-1][1]
 
     def _manifest(self, name):
-        return manifests.workload(name, self._apps[name], self._namespace, *self._revisions[name][-1])
+        return manifests.workload(
+            name, self._apps[name], namespace_of(self._history.seed), *self._revisions[name][-1]
+        )
 
     def _path(self, version, plural):
         return f"/apis/{version}/namespaces/{self._namespace}/{plural}"

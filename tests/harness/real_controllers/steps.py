@@ -7,6 +7,8 @@ So all devices are locked, and some can be emptied. Rounds of changes follow, wh
 import random
 from dataclasses import dataclass, field
 
+WITH_BOUNDS = 1000
+"""The first seed whose driver gets lock limits or accepted values."""
 SMALL, LARGE = "100m", "5"
 NODE_CPU = "8"
 BROKEN = "broken"

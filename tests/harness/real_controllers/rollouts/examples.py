@@ -8,6 +8,7 @@ from harness.real_controllers.rollouts.situations import (
     WEB,
     Situation,
     app,
+    at_limit,
     nodes,
     rolling,
     start,
@@ -48,4 +49,6 @@ EXAMPLES = (
     Situation("memberwaiter", 4, (*_members(2, 1), *waiter()), finishes=True),
     Situation("agents", 4, _AGENTS, remedy="add_devices_on"),
     Situation("surge", 4, _SURGING, remedy="stop_surging", from_dump=True),
+    Situation("limit", 4, (*_THREE, *at_limit(1)), remedy="raise_limit"),
+    Situation("limitdevices", 4, (*_AGENTS, *at_limit(0)), remedy="do_all", from_dump=True),
 )

@@ -16,7 +16,7 @@ from harness import apps
 from harness.operator import command
 from harness.real_controllers import manifests, progress
 from harness.real_controllers.player import PATIENCE, SKIPPED, Player
-from harness.real_controllers.record import name_of
+from harness.real_controllers.record import devices_of, name_of
 from harness.real_controllers.rollouts import judge
 from harness.real_controllers.rollouts.situations import IMAGE, NEW, SETTING, WEB, rolling
 from harness.real_controllers.steps import NODE_CPU, Step
@@ -25,7 +25,8 @@ _LONGEST = 6 * PATIENCE
 """Beats after which pods that keep changing are judged as they are."""
 _DUMPED = (
     "nodes,priorityclasses,deviceclasses,resourceslices,sharingaffinityslices,pods,resourceclaims,"
-    "resourceclaimtemplates,deployments,replicasets,statefulsets,daemonsets,controllerrevisions"
+    "resourceclaimtemplates,deployments,replicasets,statefulsets,daemonsets,controllerrevisions,"
+    "sharingaffinitydrivers"
 )
 
 
@@ -179,6 +180,17 @@ class RolloutPlayer(Player):
         number, nodes = where
         for node in islice(cycle(nodes), number):
             await self._plug(node, 1)
+
+    async def limit(self):
+        """Let the namespace lock no further device."""
+        await self.raise_limit(WEB, len(set().union(*map(devices_of, self._record.before("ResourceClaim")))))
+
+    async def raise_limit(self, _, limit):
+        await self._bound(lockLimits={"default": limit})
+
+    async def do_all(self, _, steps):
+        for step in steps:
+            await self._do(step)
 
     async def _set_strategy(self, name, strategy):
         await self._change(name, progress.strategy_field(self._record.workload(name)), lambda _: strategy)

@@ -13,6 +13,11 @@ _FORMS = (
     ("delete_old_pods", r"delete its (\d+) old pod\(s\) at once", "StatefulSet"),
     ("add_devices", r"add (\d+) clean device\(s\)", "Deployment StatefulSet"),
     ("add_devices_on", r"add (\d+) clean device\(s\) on node\(s\) ([\w.-]+(?:, [\w.-]+)*)", "DaemonSet"),
+    (
+        "raise_limit",
+        r"have the namespace's lock limit raised to (\d+) for driver \S+",
+        "Deployment StatefulSet DaemonSet",
+    ),
 )
 _SEPARATOR = re.compile(r",(?: or)? (?=(?:set|use|delete|add) )|, or ")
 
@@ -27,6 +32,9 @@ def remedies_in(message, workload):
 
 
 def _step(text, workload):
+    if len(parts := re.split(" and (?=have )", text)) > 1:
+        steps = tuple(_step(part, workload) for part in parts)
+        return Step("do_all", name_of(workload), steps) if all(steps) else None
     for action, form, kinds in _FORMS:
         if workload["kind"] in kinds.split() and (found := re.fullmatch(form, text)):
             value = int(found[1]) if found.groups() else None

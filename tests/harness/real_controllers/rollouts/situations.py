@@ -6,7 +6,7 @@ The operator places all pods. Devices become part-full as in use: the workload s
 import random
 from dataclasses import dataclass
 
-from harness.real_controllers.steps import SMALL, App, History, Step
+from harness.real_controllers.steps import SMALL, WITH_BOUNDS, App, History, Step
 
 WEB, SHARER, WAITER = "web", "clients", "waiter"
 OLD, NEW, OTHER = "old", "new", "other"
@@ -49,6 +49,10 @@ def waiter():
     return start(WAITER, app("Deployment", 1, OTHER))
 
 
+def at_limit(clean_nodes):
+    return [Step("limit"), *(Step("add_node", f"clean{n}", pause=4) for n in range(clean_nodes))]
+
+
 def draw(seed):
     pick = random.Random(f"rollout {seed}")
     kind = pick.choices(list(_MOST_PODS), (6, 2, 2))[0]
@@ -69,6 +73,8 @@ def draw(seed):
         steps += [Step("scale_down", name, pick.randint(1, peak // 2)), Step("until_settled")]
     if not spare and pick.random() < 0.4:
         steps += waiter()
+    if seed >= WITH_BOUNDS:
+        steps += at_limit(0 if kind == "DaemonSet" else pick.choice((0, 2, 5)))
     change = SETTING if pick.random() < 0.8 else IMAGE
     return Situation(seed, slots, tuple(steps), devices, (change,), from_dump=pick.random() < 0.5)
 

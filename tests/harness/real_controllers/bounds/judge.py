@@ -1,0 +1,166 @@
+"""The promises about lock limits and accepted values.
+
+The record has the order of writes, not of decisions. So a bound is broken only if that holds at each moment
+of the last `RACE` beats.
+"""
+
+from itertools import pairwise
+from math import inf
+
+from harness.real_controllers import judge, progress
+from harness.real_controllers.excuses import RACE
+from harness.real_controllers.judge import Breach
+from harness.real_controllers.moves import plans_of
+from harness.real_controllers.record import (
+    devices_of,
+    ends,
+    name_of,
+    node_of,
+    owner_of,
+    runs,
+    subnet_of,
+    uid_of,
+)
+
+DRIVER = "SharingAffinityDriver"
+AT_LIMIT, NOT_ACCEPTED = "lock limit", "is not accepted"
+
+
+def breaches(record):
+    """Return each breach with the name of its promise, also of those that hold without bounds."""
+    usual = [
+        (promise, one)
+        for promise, one in judge.breaches(record)
+        # A bound explains a stopped rollout too. The promises here check that it is the true reason.
+        if not (
+            promise == "rollouts_finish_or_say_why" and (AT_LIMIT in one.text or NOT_ACCEPTED in one.text)
+        )
+    ]
+    return usual + [(promise.__name__, one) for promise in PROMISES for one in promise(record)]
+
+
+def refusals(record):
+    """Return the bounds that some pod has run into."""
+    messages = {progress.refusal_of(change.body) for change in record.changes("Pod")}
+    return [text for text in (AT_LIMIT, NOT_ACCEPTED) if any(text in message for message in messages)]
+
+
+def no_lock_beyond_the_limit(record):
+    locks = [
+        (version, claim) for version, claim in _allocations(record) if _sets_lock(record, version, claim)
+    ]
+    for version, claim in locks:
+        namespace, since = _namespace(claim), record.shifted(version, -RACE)
+        # Of two locks, each decision knew the other or was known to it. A join may have overtaken this write.
+        recent = {uid_of(one) for at, one in locks if since < at < version}
+        held = _held_throughout(record, namespace, version).union(
+            *(devices_of(one) for one in _holders(record, namespace, version) if uid_of(one) in recent)
+        )
+        if len(held) >= max(_limit(spec, namespace) for spec in _specs(record, version)):
+            yield Breach(f"at {version}, {name_of(claim)} set a lock beside {len(held)} devices")
+
+
+def only_accepted_values_get_devices(record):
+    for version, claim in _allocations(record):
+        if not any(_accepts(spec, subnet_of(claim)) for spec in _specs(record, version)):
+            yield Breach(f"at {version}, {name_of(claim)} got a device for {subnet_of(claim)}")
+
+
+def no_plan_beyond_the_bounds(record):
+    for plan in plans_of(record):
+        namespace, subnet = _namespace(plan.waiter), record.subnet(plan.waiter)
+        held = len(_held_throughout(record, namespace, plan.began))
+        if not any(
+            _accepts(one, subnet) and held < _limit(one, namespace) for one in _specs(record, plan.began)
+        ):
+            yield Breach(f"at {plan.began}, {name_of(plan.waiter)} got a plan beside {held} devices")
+
+
+def running_pods_keep_their_devices(record):
+    for life in record.lives("ResourceClaim").values():
+        for (_, before, _), (version, claim, _) in pairwise(life):
+            if devices_of(before) - devices_of(claim):
+                for pod in record.before("Pod", version):
+                    if uid_of(pod) == owner_of(claim) and runs(pod) and not ends(pod):
+                        yield Breach(f"at {version}, {name_of(pod)} lost its device", may_heal=True)
+
+
+def waiters_are_told_the_truth(record):
+    spec, pods = _spec(record, inf), record.before("Pod")
+    has_empty_node = bool(record.open_nodes() - set(map(node_of, pods)))
+    for pod in pods:
+        if node_of(pod) or ends(pod) or not (subnet := record.subnet(pod)):
+            continue
+        message, namespace = progress.refusal_of(pod), _namespace(pod)
+        has_headroom = len(_held(record, namespace, inf)) < _limit(spec, namespace)
+        could_lock = has_headroom and has_empty_node and "affinity" not in pod["spec"]
+        if (NOT_ACCEPTED in message) == _accepts(spec, subnet) or (AT_LIMIT in message and could_lock):
+            yield Breach(f"{name_of(pod)} with {subnet} waits under {spec}: {message}", may_heal=True)
+
+
+PROMISES = (
+    no_lock_beyond_the_limit,
+    only_accepted_values_get_devices,
+    no_plan_beyond_the_bounds,
+    running_pods_keep_their_devices,
+    waiters_are_told_the_truth,
+)
+
+
+def _namespace(body):
+    return body["metadata"].get("namespace")
+
+
+def _moments(record, kind, version):
+    """Return a resourceVersion for each state of a kind in the last beats."""
+    since = record.shifted(version, -RACE)
+    return [since, *(one.version + 1 for one in record.changes(kind) if since <= one.version < version)]
+
+
+def _spec(record, version):
+    return next((driver["spec"] for driver in record.before(DRIVER, version)), {})
+
+
+def _specs(record, version):
+    return [_spec(record, moment) for moment in _moments(record, DRIVER, version)]
+
+
+def _limit(spec, namespace):
+    limits = spec.get("lockLimits", {})
+    return limits.get("namespaces", {}).get(namespace, limits.get("default", inf))
+
+
+def _accepts(spec, subnet):
+    return subnet in spec.get("acceptedValues", {}).get("subnet", [subnet])
+
+
+def _allocations(record):
+    for life in record.lives("ResourceClaim").values():
+        for before, (version, claim, _) in pairwise(life):
+            if subnet_of(claim) and devices_of(claim) - devices_of(before.body):
+                yield version, claim
+
+
+def _holders(record, namespace, version):
+    return [c for c in record.before("ResourceClaim", version) if subnet_of(c) and _namespace(c) == namespace]
+
+
+def _held(record, namespace, version):
+    return set().union(*map(devices_of, _holders(record, namespace, version)))
+
+
+def _held_throughout(record, namespace, version):
+    return set.intersection(
+        *(_held(record, namespace, at) for at in _moments(record, "ResourceClaim", version))
+    )
+
+
+def _sets_lock(record, version, claim):
+    """Tell whether no claim was there to join: none just before, and none of another team just after."""
+    since, until = record.shifted(version, -RACE), record.shifted(version, RACE)
+    near = record.before("ResourceClaim", since) + [
+        other
+        for at, other, _ in record.changes("ResourceClaim")
+        if since <= at < (version if _namespace(other) == _namespace(claim) else until)
+    ]
+    return not any(devices_of(one) & devices_of(claim) and subnet_of(one) == subnet_of(claim) for one in near)
