@@ -56,8 +56,10 @@ nav:
       - Move to the native feature: native.md
       - Monitoring: monitoring.md
       - Capacity: capacity.md
+      - Limit what tenants can lock: lock-limits.md
       - Autoscaling: autoscaling.md
       - Extended resources: extended-resources.md
+      - Beside other programs: neighbours.md
       - Kueue: kueue.md
       - Drain a device: drain.md
       - Upgrade nodes: upgrade-nodes.md

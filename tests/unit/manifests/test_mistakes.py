@@ -81,7 +81,7 @@ def said(cli, *raws, command=("simulate", "-f")):
             "configs: 1",
             "spec.spec.devices.configs: unknown field",
         ),
-        (o.affinity_driver(precedence="Last"), "precedence: Last", "spec.precedence: unknown field"),
+        (o.affinity_driver([], precedence="Last"), "precedence: Last", "spec.precedence: unknown field"),
         (o.affinity_driver([COSTLY]), "sharingAffinity:", "write: string(parameters.?vlan.hasValue() ? "),
         (
             o.metadata_slice([{"name": "k", "expression": "("}], pool="b"),
