@@ -7,17 +7,20 @@ checkpoint entry, in case the checkpoint is lost while containers run.
 
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from .disk import Disk
 from .json_types import JsonObject
+from .profiles.base import DeviceNode, Mount
 from .state.checkpoint import claim_from_json, claim_to_json
 from .state.prepared import PreparedClaim, Share
 
 CDI_VERSION = "0.6.0"
 """The lowest version with annotations and device names like ``1-eth1``: old runtimes refuse newer ones."""
 ANNOTATION = "sharingaffinity.dev/prepared"
+Files = Mapping[str, Sequence[DeviceNode | Mount]]
+"""The device nodes and mounts for each CDI device name."""
 
 
 def device_name(claim_uid: str, share: Share) -> str:
@@ -25,20 +28,40 @@ def device_name(claim_uid: str, share: Share) -> str:
     return "-".join(part for part in (claim_uid, share.device, share.share_id) if part)
 
 
-def spec(kind: str, claim: PreparedClaim, environment: Mapping[str, Mapping[str, str]]) -> JsonObject:
+def named_shares(claim: PreparedClaim) -> dict[str, Share]:
+    """The share of each CDI device. Shares of one dedicated device have one, made for its holder."""
+    shares: dict[str, Share] = {}
+    for share in claim.holders_first:
+        shares.setdefault(device_name(claim.uid, share), share)
+    return shares
+
+
+def spec(
+    kind: str, claim: PreparedClaim, environment: Mapping[str, Mapping[str, str]], files: Files | None = None
+) -> JsonObject:
     """The CDI spec of a claim. ``environment`` has the container's variables for each CDI device name."""
     names = dict.fromkeys(device_name(claim.uid, share) for share in claim.shares)
     devices = [
-        {
-            "name": name,
-            "containerEdits": {
-                "env": [f"{key}={environment[name][key]}" for key in sorted(environment[name])]
-            },
-        }
+        {"name": name, "containerEdits": _edits(environment[name], (files or {}).get(name, ()))}
         for name in names
     ]
     note = json.dumps(claim_to_json(claim), sort_keys=True, separators=(",", ":"))
     return {"cdiVersion": CDI_VERSION, "kind": kind, "annotations": {ANNOTATION: note}, "devices": devices}
+
+
+def _edits(environment: Mapping[str, str], files: Sequence[DeviceNode | Mount]) -> JsonObject:
+    edits: JsonObject = {"env": [f"{key}={environment[key]}" for key in sorted(environment)]}
+    for file in files:
+        entry: JsonObject = {"hostPath": str(file.host_path or file.path)}
+        if isinstance(file, DeviceNode):
+            # The runtime looks up type and numbers, which a reboot can change.
+            entry |= {"path": str(file.path), "permissions": "r" if file.read_only else "rw"}
+            edits.setdefault("deviceNodes", []).append(entry)
+        else:
+            options = ["bind", "ro" if file.read_only else "rw", "nosuid"]
+            entry |= {"containerPath": str(file.path), "type": "bind", "options": options}
+            edits.setdefault("mounts", []).append(entry)
+    return edits
 
 
 class CdiDirectory:
@@ -58,9 +81,12 @@ class CdiDirectory:
         """The qualified CDI name that the kubelet passes to the runtime."""
         return f"{self.kind}={device_name(claim_uid, share)}"
 
-    def ensure(self, claim: PreparedClaim, environment: Mapping[str, Mapping[str, str]]) -> bool:
+    def ensure(
+        self, claim: PreparedClaim, environment: Mapping[str, Mapping[str, str]], files: Files | None = None
+    ) -> bool:
         """Write the claim's file unless it is up to date; returns whether it was written."""
-        data = json.dumps(spec(self.kind, claim, environment), indent=1, sort_keys=True).encode() + b"\n"
+        body = spec(self.kind, claim, environment, files)
+        data = json.dumps(body, indent=1, sort_keys=True).encode() + b"\n"
         path = self.file(claim.uid)
         if self._disk.read(path) == data:
             return False

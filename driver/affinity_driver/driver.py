@@ -40,8 +40,10 @@ from .prepare import LOCK_FILE, ClaimPreparer, DeviceState
 from .probes import call_driver
 from .profiles import ProfileOptions, find
 from .profiles.base import Device
+from .profiles.checked import CheckedProfile, MistakeError
+from .profiles.definition import ProfileError, create, driver_name, unused_methods
 from .publish.publisher import Publisher
-from .publish.slices import Pool
+from .publish.slices import Pool, device_problems
 from .state.locks import FileLocks
 
 STATUS_GRACE = 3.0
@@ -78,21 +80,28 @@ class Driver:
     def __init__(self, options: DriverOptions, api: KubeClient) -> None:
         self.options = options
         kind = find(options.profile)
-        self.name = options.driver or kind.driver
+        self.name = driver_name(kind, options.driver)
         self.directory = options.kubelet_root / "plugins" / self.name
         boot, seconds = boot_id(), options.profile_options.program_seconds
         seconds = kind.program_seconds if seconds is None else seconds
         hardware = MockDevices(self.directory / "hardware", boot, seconds, kind.survives_reboot)
-        self.profile = kind(options.profile_options, hardware)
-        self.metrics = Metrics(self.name, [extractor.name for extractor in self.profile.extractors()])
         self._api = api
         self._events = DriverEvents(api, options.node, self.name)
+        self.profile = create(kind, options.profile_options, hardware)
+        self._checked = CheckedProfile(self.profile, self._warn)
+        try:  # later failures fall back on these answers
+            self._checked.devices()
+            keys = [extractor.name for extractor in self._checked.extractors()]
+        except MistakeError as error:
+            blames_node = isinstance(error.__cause__, OSError | RuntimeError)
+            raise (RuntimeError if blames_node else ProfileError)(str(error)) from error
+        self.metrics = Metrics(self.name, keys)
 
         cdi = CdiDirectory(options.cdi, self.name, kind.name, Disk())
-        self.state = DeviceState(self.directory, self.profile, cdi, boot, Disk())
-        resolver = Resolver(self.name, options.node, self.profile)
+        self.state = DeviceState(self.directory, self._checked, cdi, boot, Disk())
+        resolver = Resolver(self.name, options.node, self._checked)
         self._status = StatusWriter(
-            api, self.name, options.node, self.profile, self.state.snapshot, self.metrics, self._events
+            api, self.name, options.node, self._checked, self.state.snapshot, self.metrics, self._events
         )
         self.preparer = ClaimPreparer(api, resolver, self.state, self._extractors, self._status, self.metrics)
         self._sweeper = Sweeper(api, self.name, self.state.snapshot, self.preparer.undo_stale)
@@ -133,6 +142,9 @@ class Driver:
                 f"driver {self.name}: the checkpoint in {self.directory} was unreadable and was set aside; "
                 "prepared claims were recovered from CDI files",
             )
+        for warning in unused_methods(type(self.profile)):
+            self._log.warning("unused method", problem=warning)
+            self._warn("ProfileMethodUnused", warning)
         handlers = [*self._plugin.handlers(), *self._health.handlers()]
         self._servers = [
             UnixServer(self.endpoint, handlers, THREADS),
@@ -226,19 +238,23 @@ class Driver:
             published = self._publisher.extractors() if self.options.publish else ()
         except ApiError as error:
             raise PrepareError(f"the published extractors cannot be read: {error}") from error
-        return published or tuple(self.profile.extractors())
+        return published or self._checked.extractors()
 
     def _faults(self) -> dict[str, str]:
-        return {device.name: self.profile.fault(device.name) for device in self.profile.devices()}
+        return {device.name: self._checked.fault(device.name) for device in self._checked.devices()}
 
     def _devices(self) -> tuple[Device, ...]:
         """The devices to publish. Those with a fault get a taint, since health alone keeps no pod away."""
         unhealthy = {"key": f"{self.name}/unhealthy", "effect": "NoSchedule"}
-        faults = self._faults()
-        return tuple(
-            replace(device, taints=(*device.taints, unhealthy)) if faults[device.name] else device
-            for device in self.profile.devices()
-        )
+        devices = []
+        for device in self._checked.devices():
+            if wrong := device_problems(device):
+                self._checked.left_out("; ".join(wrong))
+            elif self._checked.fault(device.name):
+                devices.append(replace(device, taints=(*device.taints, unhealthy)))
+            else:
+                devices.append(device)
+        return tuple(devices)
 
     def _pool(self) -> Pool:
         """The pool to publish. Raises ApiError.
@@ -251,7 +267,7 @@ class Driver:
             node=self.options.node,
             node_uid=node["metadata"]["uid"],
             devices=self._devices(),
-            extractors=tuple(self.profile.extractors()) if self.options.affinity else (),
+            extractors=self._checked.extractors() if self.options.affinity else (),
             fenced=self.options.affinity,
         )
 

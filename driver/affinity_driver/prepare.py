@@ -4,26 +4,27 @@
 2. Find its shares of our devices, with settings and affinity keys from its configs (same module).
 3. Refuse it if a device is in use with other keys, or full (`state/compatibility.py`).
 4. Write it to the checkpoint as Started.
-5. Program its devices (`profiles/`).
+5. Program its devices, then set up its shares (`profiles/`).
 6. Write its CDI file, then the checkpoint as Completed.
 7. Return the CDI device names, which the kubelet passes to the container runtime.
 
-Unprepare resets the devices that no other claim holds, and removes CDI file and checkpoint entry. It needs
-no API server.
+Unprepare removes the shares, resets the devices that no other claim holds, and removes CDI file and
+checkpoint entry. It needs no API server.
 
 The driver can be killed at any point; the next call finishes the work. That works because the checkpoint
-knows a claim before a device is programmed for it, and until its devices are reset.
+knows a claim before a device is programmed for it, and until its devices are reset. The device nodes and
+mounts of a share are not stored: the profile is asked again whenever a CDI file is written.
 
 Locks exclude other threads, and the other driver process during an upgrade. They are taken in this order:
-the lock of the claim, for the whole operation; the lock of a device, while it is programmed or reset; the
+the lock of the claim, for the whole operation; the lock of a device, while it or a share is changed; the
 lock of the checkpoint, only to read or change it.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -31,19 +32,20 @@ import structlog
 
 from sharing_affinity.api import Extractor
 
-from .cdi import CdiDirectory, device_name
+from .cdi import CdiDirectory, Files, named_shares
 from .claims.resolve import Resolver, read_claim
 from .claims.status_writer import StatusWriter
 from .disk import Disk
-from .errors import HardwareError, IncompatibleError, PrepareError
+from .errors import IncompatibleError, PrepareError
 from .kube import KubeClient
 from .kubeletplugin.service import ClaimRef, PreparedDevice
 from .metrics import Metrics
 from .profiles.base import Profile
+from .profiles.checked import CheckedProfile
 from .state.checkpoint import CheckpointError, CheckpointFile
 from .state.compatibility import check_compatible
 from .state.locks import FileLocks, file_lock
-from .state.prepared import NodeState, Phase, PreparedClaim
+from .state.prepared import NodeState, Phase, PreparedClaim, Share
 
 LOCK_FILE = "serialize.lock"
 
@@ -103,12 +105,13 @@ class DeviceState:
     """
 
     directory: Path
-    profile: Profile
+    profile: Profile | CheckedProfile
     cdi: CdiDirectory
     boot_id: str
     disk: Disk
 
     def __post_init__(self) -> None:
+        self._profile = CheckedProfile.of(self.profile)
         self._file = CheckpointFile(self.directory / "checkpoint.json", self.disk)
         self._lock_file = self.directory / LOCK_FILE
         self._claim_locks = FileLocks(self._lock_file, "claim")
@@ -119,13 +122,18 @@ class DeviceState:
     def prepare(self, wanted: PreparedClaim) -> tuple[PreparedDevice, ...]:
         """Prepare a resolved claim. Raises PrepareError, and then leaves nothing behind."""
         with self._claim_locks.held(wanted.uid):
+            self._repair_cdi_files(contents=False)
             claim = self._begin(wanted)  # steps 3 and 4
             try:
                 for share in claim.shares:  # step 5
                     if not share.admin:
                         with self._device_locks.held(share.device):
-                            self.profile.configure(share.device, share.keys)
-                claim = self._complete(claim)  # step 6
+                            self._profile.configure(share.device, share.keys)
+                files = {}
+                for name, share in self._shares(claim).items():
+                    with self._device_locks.held(share.device):
+                        files[name] = self._profile.prepare_share(share, name)
+                claim = self._complete(claim, files)  # step 6
             except Exception:
                 if claim.phase is Phase.STARTED:  # a completed claim may have running containers
                     self._roll_back(claim)
@@ -152,14 +160,15 @@ class DeviceState:
             self.disk.sweep_temporaries(self.directory)
             self.cdi.sweep_temporaries()
             state = self._load()
-            self._repair_cdi_files(state, contents=True)
-        for device in self.profile.devices():
+        self._repair_cdi_files(contents=True)
+        for device in self._profile.devices():
             lock = self._device_locks.take(device.name)
             if lock is None:
                 continue  # the other driver process is working on this device
             try:
                 if not self._in_use(device.name):
-                    self._release(device.name)
+                    with suppress(PrepareError):  # the other devices work
+                        self._profile.release(device.name)
             finally:
                 os.close(lock)
         return state
@@ -169,12 +178,17 @@ class DeviceState:
             return self._load()
 
     def _begin(self, wanted: PreparedClaim) -> PreparedClaim:
-        with file_lock(self._lock_file):
-            state = self._load()
-            self._repair_cdi_files(state, contents=False)
-            stored = state.claims.get(wanted.uid)
-            if stored is None or stored.results == wanted.results:
-                return self._admit(state, wanted)
+        stored = None
+        try:
+            with file_lock(self._lock_file):
+                state = self._load()
+                stored = state.claims.get(wanted.uid)
+                if stored is None or stored.results == wanted.results:
+                    return self._admit(state, wanted)
+        except IncompatibleError:
+            if stored is not None:  # interrupted by a crash or a reboot, and it does not fit any more
+                self._roll_back(stored)
+            raise
         self._log.info("claim was allocated again; undoing its previous allocation", claim=str(stored))
         self._undo(stored)
         with file_lock(self._lock_file):
@@ -187,25 +201,27 @@ class DeviceState:
             return stored
         capacities = {
             device.name: {name: str(value["value"]) for name, value in device.capacity.items()}
-            for device in self.profile.devices()
+            for device in self._profile.devices()
         }
         try:
             check_compatible(state, wanted, capacities, self.cdi.driver)
         except IncompatibleError as error:
             holders = [str(state.claims[uid]) for uid in error.holders if uid in state.claims]
             self._log.warning("claim refused", claim=str(wanted), reason=str(error), holders=holders)
-            if stored is not None:  # interrupted by a crash, and another claim has taken the device since
-                self._file.save(state.without(wanted.uid))
             raise
         claim = replace(wanted, phase=Phase.STARTED)
         self._file.save(state.with_claim(claim))
         return claim
 
-    def _complete(self, claim: PreparedClaim) -> PreparedClaim:
+    def _complete(self, claim: PreparedClaim, files: Files) -> PreparedClaim:
         with file_lock(self._lock_file):
             state = self._load()
             done = replace(claim, phase=Phase.COMPLETED)
-            self.cdi.ensure(done, self._environment(done))
+            environment = {
+                name: self._profile.environment(share, required=not files.get(name))
+                for name, share in named_shares(claim).items()
+            }
+            self.cdi.ensure(done, environment, files)
             if state.claims.get(claim.uid) != done:
                 self._file.save(state.with_claim(done))
             return done
@@ -230,30 +246,44 @@ class DeviceState:
             self._log.exception("cannot roll back", claim=str(claim))
 
     def _undo(self, claim: PreparedClaim) -> None:
-        """Reset devices without another holder, and forget the claim.
+        """Remove the shares, reset devices without another holder, and forget the claim.
 
         All its devices stay locked meanwhile: if two claims leave a device at once, the second resets it.
         """
+        self._remove_shares(claim)
         devices = sorted({share.device for share in claim.shares if not share.admin})
         with ExitStack() as locks:
             for device in devices:
                 locks.enter_context(self._device_locks.held(device))
             for device in devices:
                 if not self._in_use(device, besides=claim.uid):
-                    self._release(device)
+                    self._profile.release(device)
             with file_lock(self._lock_file):
                 self.cdi.remove(claim.uid)
                 self._file.save(self._load().without(claim.uid))
 
+    def _shares(self, claim: PreparedClaim) -> dict[str, Share]:
+        """The shares that the profile sets up, by name."""
+        return named_shares(claim) if self._profile.sets_up_shares else {}
+
+    def _remove_shares(self, claim: PreparedClaim) -> None:
+        """Remove all shares that can be removed, then raise the first error."""
+        shares = self._shares(claim)
+        if shares and claim.phase is Phase.COMPLETED:
+            with file_lock(self._lock_file):  # or the next process would set them up again
+                self._file.save(self._load().with_claim(replace(claim, phase=Phase.STARTED)))
+        errors = []
+        for name, share in reversed(shares.items()):
+            try:
+                with self._device_locks.held(share.device):
+                    self._profile.unprepare_share(share, name)
+            except PrepareError as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]
+
     def _in_use(self, device: str, besides: str | None = None) -> bool:
         return bool(self.snapshot().holders(device, besides))
-
-    def _release(self, device: str) -> None:
-        try:
-            self.profile.release(device)
-        except HardwareError as error:
-            # A broken device must not keep its pod from terminating. The next prepare reports the error.
-            self._log.error("cannot reset device", device=device, error=str(error))
 
     def _load(self) -> NodeState:
         """The checkpoint of this boot, recovered from CDI files if it is unreadable or missing."""
@@ -275,17 +305,29 @@ class DeviceState:
             self._file.save(state)
         return state
 
-    def _repair_cdi_files(self, state: NodeState, contents: bool) -> None:
+    def _repair_cdi_files(self, contents: bool) -> None:
         """Write missing CDI files and remove unknown ones; with ``contents`` also check the others."""
-        files = self.cdi.claims()
-        for uid in files - state.claims.keys():
-            self._log.info("removing the CDI file of an unknown claim", uid=uid)
-            self.cdi.remove(uid)
+        with file_lock(self._lock_file):
+            state, written = self._load(), self.cdi.claims()
+            for uid in written - state.claims.keys():
+                self._log.info("removing the CDI file of an unknown claim", uid=uid)
+                self.cdi.remove(uid)
         for uid, claim in state.claims.items():
-            if claim.phase is Phase.COMPLETED and (contents or uid not in files):
-                self.cdi.ensure(claim, self._environment(claim))
+            if claim.phase is Phase.COMPLETED and (contents or uid not in written):
+                try:
+                    self._restore(claim)
+                except PrepareError as error:
+                    self._log.error("cannot repair CDI file", claim=str(claim), error=str(error))
 
-    def _environment(self, claim: PreparedClaim) -> dict[str, Mapping[str, str]]:
-        """The variables of each CDI device. Shares of one dedicated device have one, made for its holder."""
-        shares = {device_name(claim.uid, share): share for share in reversed(claim.holders_first)}
-        return {name: self.profile.environment(share) for name, share in shares.items()}
+    def _restore(self, claim: PreparedClaim) -> None:
+        """Set up the shares of a completed claim again, and write its CDI file. Waits for no other work."""
+        shares = self._shares(claim)
+        devices = {(self._device_locks, share.device) for share in shares.values()}
+        with ExitStack() as held:
+            for locks, key in ((self._claim_locks, claim.uid), *devices):
+                if (lock := locks.take(key)) is None:
+                    return
+                held.callback(os.close, lock)
+            if self.snapshot().claims.get(claim.uid) == claim:
+                files = {name: self._profile.prepare_share(share, name) for name, share in shares.items()}
+                self._complete(claim, files)

@@ -12,6 +12,7 @@ from affinity_driver.hardware import MockDevices
 from affinity_driver.prepare import DeviceState, PreparedDevice
 from affinity_driver.profiles import PROFILES, Profile, ProfileOptions
 from affinity_driver.profiles.base import Device
+from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import Phase, PreparedClaim, Share
 
 
@@ -32,12 +33,13 @@ class Rig:
         root: Path,
         disk: Disk | None = None,
         boot: str = "boot-1",
-        profile: str = "nic",
+        profile: str | type[Profile] = "nic",
         options: ProfileOptions | None = None,
         start: bool = True,
+        warnings: list[str] | None = None,
     ) -> Rig:
         disk = disk or Disk()
-        kind = PROFILES[profile]
+        kind = PROFILES[profile] if isinstance(profile, str) else profile
         directory = root / "plugin"
         directory.mkdir(parents=True, exist_ok=True)
         options = options or ProfileOptions()
@@ -46,7 +48,9 @@ class Rig:
         )
         made = kind(options, hardware)
         cdi = CdiDirectory(root / "cdi", kind.driver, kind.name, disk)
-        state = DeviceState(directory, made, cdi, boot, disk)
+        noted = [] if warnings is None else warnings
+        checked = CheckedProfile(made, lambda reason, text: noted.append(text))
+        state = DeviceState(directory, checked, cdi, boot, disk)
         devices = {device.name: device for device in made.devices()}
         rig = cls(root, disk, boot, made, state, devices)
         if start:
@@ -54,7 +58,7 @@ class Rig:
         return rig
 
     def restart(self, disk: Disk | None = None, boot: str | None = None) -> Rig:
-        return Rig.make(self.root, disk, boot or self.boot, self.profile.name, self.profile.options)
+        return Rig.make(self.root, disk, boot or self.boot, type(self.profile), self.profile.options)
 
     def prepare(self, claim: PreparedClaim) -> tuple[PreparedDevice, ...]:
         return self.state.prepare(claim)

@@ -16,6 +16,7 @@ from affinity_driver.json_types import JsonObject
 from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.kubeletplugin.service import ClaimRef
 from affinity_driver.profiles.base import Profile
+from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import Phase, PreparedClaim, Share
 from sharing_affinity.api import (
     Allocation,
@@ -25,8 +26,9 @@ from sharing_affinity.api import (
     Extractor,
     parse_allocation,
 )
-from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract, in_scope_configs
+
+from .settings import settings_of
 
 
 def claim_path(namespace: str, name: str) -> str:
@@ -53,9 +55,10 @@ def read_claim(api: KubeClient, ref: ClaimRef, timeout: float) -> JsonObject:
 class Resolver:
     driver: str
     pool: str
-    profile: Profile
+    profile: Profile | CheckedProfile
 
     def __post_init__(self) -> None:
+        self._profile = CheckedProfile.of(self.profile)
         self._evaluator = CelEvaluator()
         self._lock = threading.Lock()
 
@@ -82,7 +85,7 @@ class Resolver:
                 pool=result.pool,
                 device=result.device,
                 share_id=result.share_id or None,
-                settings=self._settings(configs, result.request),
+                settings=settings_of(self._profile, configs, result.request, claim["metadata"]["uid"]),
                 keys=self._keys(published, configs, result.request, result.admin),
                 consumed={name: str(amount) for name, amount in result.consumed.items()},
                 admin=result.admin,
@@ -96,24 +99,13 @@ class Resolver:
         ours = [result for result in allocation.results if result.driver == self.driver]
         if not ours:
             raise ClaimChangedError(f"the claim has no device of driver {self.driver}")
-        devices = {device.name for device in self.profile.devices()}
+        devices = {device.name for device in self._profile.devices()}
         for result in ours:
             if result.pool != self.pool:
                 raise ClaimChangedError(f"device {result.pool}/{result.device} is not on this node")
             if result.device not in devices:
                 raise ClaimChangedError(f"device {result.device} does not exist on this node")
         return ours
-
-    def _settings(self, configs: Sequence[DeviceConfig], request: str) -> JsonObject:
-        """The last config wins, and configs of the claim win over those of the DeviceClass."""
-        settings: JsonObject = {}
-        for config in sorted(configs, key=lambda config: config.source == FROM_CLAIM):
-            try:
-                settings = self.profile.decode(config.parameters)
-            except ConfigError as error:
-                owner = "the claim" if config.source == FROM_CLAIM else "the DeviceClass"
-                raise ConfigError(f"config of {owner} for request {request}: {error}") from error
-        return settings
 
     def _keys(
         self, extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], request: str, admin: bool

@@ -7,6 +7,7 @@ It uses server-side apply without force, so entries of other drivers and fields 
 they are.
 """
 
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -20,7 +21,7 @@ from affinity_driver.events import DriverEvents
 from affinity_driver.json_types import JsonObject
 from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.metrics import Metrics
-from affinity_driver.profiles.base import Profile
+from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import NodeState, Phase, PreparedClaim
 from sharing_affinity.api.reader import format_time
 
@@ -53,7 +54,7 @@ class StatusWriter:
     api: KubeClient
     driver: str
     pool: str
-    profile: Profile
+    profile: CheckedProfile
     state: Callable[[], NodeState]
     metrics: Metrics
     events: DriverEvents
@@ -133,6 +134,10 @@ class StatusWriter:
                 f"driver {self.driver} may not write status.devices of claims. It needs patch on "
                 f"resourceclaims/status, associated-node:patch on resourceclaims/driver for {self.driver} "
                 f"(see the ClusterRole in the manifests), and a token bound to this node: {error.message}",
+            )
+        elif error.code in (400, 422, 500) and re.search(r"\]\.(data|networkData)\b", error.message):
+            self.events.warn(
+                "ProfileFailed", f"the API server refuses what report() of {self.driver} returned"
             )
 
     def _write(self, uid: str, note: _Note) -> str:

@@ -114,6 +114,6 @@ class HealthService:
                 health=messages.UNHEALTHY if fault else messages.HEALTHY,
                 last_updated_time=checked_at,
                 health_check_timeout_seconds=LEASE_SECONDS,
-                message=fault[:MAX_MESSAGE],
+                message=fault[:MAX_MESSAGE].encode(errors="replace").decode(),  # protobuf refuses surrogates
             )
         return answer

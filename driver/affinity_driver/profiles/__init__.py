@@ -13,19 +13,18 @@ from pathlib import Path
 from types import ModuleType
 
 from .base import Profile, ProfileOptions
+from .definition import ProfileError, check_class
 
 
-class ProfileError(ValueError):
-    """There is no such profile; the text says what to use."""
+def _classes_in(module: ModuleType) -> list[type[Profile]]:
+    classes = (kind for _, kind in inspect.getmembers(module, inspect.isclass))
+    return [kind for kind in classes if issubclass(kind, Profile) and kind.__module__ == module.__name__]
 
 
 def _profiles_in(module: ModuleType) -> dict[str, type[Profile]]:
     """The concrete profiles that a module defines, by name."""
-    return {
-        kind.name: kind
-        for _, kind in inspect.getmembers(module, inspect.isclass)
-        if issubclass(kind, Profile) and not inspect.isabstract(kind) and kind.__module__ == module.__name__
-    }
+    named = (kind for kind in _classes_in(module) if isinstance(getattr(kind, "name", None), str))
+    return {kind.name: kind for kind in named if not inspect.isabstract(kind)}
 
 
 PROFILES = {
@@ -40,7 +39,11 @@ def find(name: str) -> type[Profile]:
     """The profile of this name, file (``./crypto.py``) or module (``acme.crypto``). Raises ProfileError."""
     if name in PROFILES:
         return PROFILES[name]
-    found = _profiles_in(_load(name))
+    module = _load(name)
+    found = _profiles_in(module)
+    # If no class is usable, the most derived one is the author's attempt.
+    for kind in found.values() or sorted(_classes_in(module), key=lambda kind: -len(kind.__mro__)):
+        check_class(kind)
     if len(found) != 1:
         names = ", ".join(sorted(found)) or "none"
         raise ProfileError(f"{name}: must define one concrete subclass of Profile; it defines {names}")

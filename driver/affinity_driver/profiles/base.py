@@ -3,11 +3,13 @@
 A driver author implements ``Profile``. The driver calls ``devices`` and ``extractors`` to publish the pool;
 ``decode`` for each config of a claim; ``configure`` for each of its devices; then ``environment`` for its
 containers and ``report`` for its status. ``release`` is called when no claim holds the device any more.
+A ``ShareProfile`` also sets up each share, and gives its containers device nodes and mounts.
 """
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import ClassVar
 
 from affinity_driver import deprecated
@@ -36,6 +38,24 @@ class Device:
     capacity: JsonObject
     shareable: bool = True
     taints: tuple[JsonObject, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceNode:
+    """A device file at ``path`` in the container. On the node it is at ``host_path``, by default the same."""
+
+    path: str | Path
+    host_path: str | Path | None = None
+    read_only: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Mount:
+    """The node's file or folder ``host_path``, at ``path`` in the container."""
+
+    path: str | Path
+    host_path: str | Path
+    read_only: bool = True
 
 
 class Profile(ABC):
@@ -85,7 +105,7 @@ class Profile(ABC):
 
     @abstractmethod
     def environment(self, share: Share) -> Mapping[str, str]:
-        """Variables for containers that use this share; at least one."""
+        """Variables for containers that use this share; at least one, unless they get a file."""
 
     def fault(self, device: str) -> str:
         """The device's fault, "" if it is healthy. Called every few seconds."""
@@ -103,6 +123,28 @@ class Profile(ABC):
     def report(self, share: Share) -> JsonObject:
         """``data`` and ``networkData`` of the device in the claim's status (KEP-4817)."""
         return {"data": {"keys": dict(share.keys), "settings": share.settings}}
+
+
+class ShareProfile(Profile):
+    """Hardware that containers reach through files, or that needs a set-up for each share.
+
+    ``name`` identifies a share for as long as it exists, and is fit for a file name. The device is locked
+    during both methods. They are also called for admin access, for which no device is configured.
+    """
+
+    @abstractmethod
+    def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
+        """Set up the share after ``configure``, and return its containers' files. Raises HardwareError.
+
+        It is called again while containers run: add what is missing, and return the same files.
+        """
+
+    @abstractmethod
+    def unprepare_share(self, share: Share, name: str) -> None:
+        """Remove the share before ``release``. It may be half set up, or not at all.
+
+        After an exception the claim keeps its devices, and the kubelet calls again.
+        """
 
 
 deprecated.restore(__name__)

@@ -2,16 +2,23 @@
 
 Unlike a NIC, it takes seconds to program. The bitstream stays loaded after the last claim, so that the next
 claim with the same bitstream does not wait.
+
+A container gets the FPGA's device file, and a folder that belongs to its share. The device file is the
+node's /dev/zero under another name, so the mock needs no privileges.
 """
 
+import shutil
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
 from typing import ClassVar
 
+from affinity_driver.hardware import MockDevices
 from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.state.prepared import Share
 from sharing_affinity.api import Extractor
 
-from .base import Device, Profile
+from .base import Device, DeviceNode, Mount, ShareProfile
 from .config import Field, decode_fields, text
 
 GROUP = "fpga.sharingaffinity.dev"
@@ -21,7 +28,7 @@ KIND = "FPGAConfig"
 _SCHEMAS: Mapping[tuple[str, str], Mapping[str, Field]] = {(V1, KIND): {"bitstream": Field(text(253))}}
 
 
-class FpgaProfile(Profile):
+class FpgaProfile(ShareProfile):
     """Shared FPGAs with one bitstream at a time."""
 
     name: ClassVar[str] = "fpga"
@@ -43,7 +50,25 @@ class FpgaProfile(Profile):
         self.hardware.program(device, keys)
 
     def release(self, device: str) -> None:
-        """Do nothing: the bitstream stays for the next claim."""
+        """Keep the bitstream for the next claim. Remove shares that a driver without shares has left."""
+        with suppress(FileNotFoundError):
+            shutil.rmtree(_shares(self.hardware, device))
+
+    def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
+        node = DeviceNode(f"/dev/{share.device}", host_path="/dev/zero", read_only=share.admin)
+        if share.admin:
+            return [node]
+        folder = _shares(self.hardware, share.device) / name
+        folder.mkdir(parents=True, exist_ok=True)
+        file, content = folder / "bitstream", f"{share.keys.get('bitstream', '')}\n".encode()
+        if self.hardware.disk.read(file) != content:  # else a container may be reading it
+            file.write_bytes(content)
+        # One container can have several shares, so each needs a path of its own.
+        return [node, Mount(f"/run/fpga/{share.share_id or share.device}", folder)]
+
+    def unprepare_share(self, share: Share, name: str) -> None:
+        with suppress(FileNotFoundError):
+            shutil.rmtree(_shares(self.hardware, share.device) / name)
 
     def environment(self, share: Share) -> Mapping[str, str]:
         """``FPGA_BITSTREAM`` and others, also with the device in the name."""
@@ -57,3 +82,8 @@ class FpgaProfile(Profile):
             "numaNode": {"int": number % 2},
         }
         return Device(f"fpga{number}", attributes, {"slots": self.slot_capacity()})
+
+
+def _shares(hardware: MockDevices, device: str) -> Path:
+    """The folder with the shares of a device. It has the same path on the node and in the driver's pod."""
+    return hardware.directory / f"{device}.shares"

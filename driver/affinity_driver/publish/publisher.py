@@ -215,7 +215,7 @@ class Publisher:
 
     def _failed(self, error: Exception, times: int) -> None:
         self.metrics.publish_failed()
-        if times == MANY_FAILURES and isinstance(error, ApiError):
+        if times == MANY_FAILURES:
             self._report("PublishFailing", f"devices cannot be published: {error}")
 
     def _calm(self) -> float:

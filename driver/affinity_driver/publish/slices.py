@@ -7,6 +7,7 @@ equal slices.
 """
 
 import hashlib
+import json
 import re
 from collections import Counter
 from collections.abc import Sequence
@@ -15,7 +16,7 @@ from typing import TypeVar
 
 from affinity_driver.json_types import JsonObject
 from affinity_driver.profiles.base import Device
-from sharing_affinity.api import Extractor, names
+from sharing_affinity.api import Extractor, names, quantity
 from sharing_affinity.api.extractors import extractor_problems
 
 _T = TypeVar("_T")
@@ -93,18 +94,34 @@ def problems(pool: Pool) -> list[str]:
     for name, times in Counter(device.name for device in pool.devices).items():
         if times > 1:
             found.append(f"device {name!r} is listed {times} times")
-        if not _LABEL.fullmatch(name):
-            found.append(f"device name {name!r} is not a DNS label")
     for device in pool.devices:
-        if len(device.attributes) + len(device.capacity) > MAX_ATTRIBUTES:
-            found.append(f"device {device.name!r} has more than {MAX_ATTRIBUTES} attributes and capacities")
-        if len(device.taints) >= MAX_TAINTS:
-            found.append(f"device {device.name!r} has more than {MAX_TAINTS - 1} taints of its own")
-        for name, value in device.capacity.items():
-            if device.shareable != ("requestPolicy" in value):
-                rule = "shareable devices need a requestPolicy, others cannot have one"
-                found.append(f"device {device.name!r}: capacity {name!r}: {rule}")
+        found += device_problems(device)
     return found + extractor_problems(pool.extractors)
+
+
+def device_problems(device: Device) -> list[str]:
+    """What the API server would refuse in one device."""
+    try:
+        json.dumps(_device(device, fenced=False))
+        typed = all(isinstance(value, dict) for value in (*device.attributes.values(), *device.taints))
+        for value in device.capacity.values():
+            quantity.parse(str(value["value"]))
+    except (TypeError, ValueError, AttributeError, KeyError) as error:
+        return [f"device {device.name!r} is malformed: {error}"]
+    found = []
+    if not typed:
+        found.append(f'device {device.name!r}: attributes and taints must be dicts, such as {{"int": 1}}')
+    if not _LABEL.fullmatch(device.name):
+        found.append(f"device name {device.name!r} is not a DNS label")
+    if len(device.attributes) + len(device.capacity) > MAX_ATTRIBUTES:
+        found.append(f"device {device.name!r} has more than {MAX_ATTRIBUTES} attributes and capacities")
+    if len(device.taints) >= MAX_TAINTS:
+        found.append(f"device {device.name!r} has more than {MAX_TAINTS - 1} taints of its own")
+    for name, value in device.capacity.items():
+        if device.shareable != ("requestPolicy" in value):
+            rule = "shareable devices need a requestPolicy, others cannot have one"
+            found.append(f"device {device.name!r}: capacity {name!r}: {rule}")
+    return found
 
 
 def natural(name: str) -> tuple[tuple[int, int | str], ...]:
