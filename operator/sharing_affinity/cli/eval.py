@@ -53,7 +53,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "-f",
         "--filename",
         metavar="FILE",
-        help="evaluate the SharingAffinitySlices and SharingAffinityDrivers in FILE",
+        help="evaluate the extractors of the slices and SharingAffinityDrivers in FILE",
     )
     what.add_argument("--stdin", action="store_true", help="read JSON lines from standard input")
     parser.add_argument(
@@ -76,7 +76,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     from kubernetes_cel import from_json
     from sharing_affinity import extraction
-    from sharing_affinity.manifests.documents import read_parameters
+    from sharing_affinity.manifests.documents import read_parameters, warn
     from sharing_affinity.manifests.kinds import of_interest
 
     environment = extraction.environment()
@@ -88,6 +88,8 @@ def run(args: argparse.Namespace) -> int:
     documents, value = ([], None) if args.object is None else read_parameters(args.object, args.recursive)
     if documents:
         return _claims(of_interest(documents), slices, args)
+    if args.object is None and slices and args.output == "text":
+        warn(["without --object, the extractors read null; give a claim or the parameters of a config"])
     value = from_json(value)
     if args.expression is not None:
         answers = [evaluate(environment, {"expression": args.expression}, value)]
@@ -176,12 +178,14 @@ def evaluate(
 def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
     from sharing_affinity.manifests.documents import located, read
     from sharing_affinity.manifests.kinds import of_interest
-    from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, parse_extractors
+    from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, has_extractors, parse_extractors
 
     found = of_interest(read([file], recursive), any_version=EXTRACTOR_KINDS)
-    documents = [document for document in found if document.raw["kind"] in EXTRACTOR_KINDS]
+    documents = [document for document in found if has_extractors(document.raw)]
     if not documents:
-        raise CommandError(f"{file}: no {' or '.join(EXTRACTOR_KINDS)} in it")
+        raise CommandError(
+            f"{file}: no {' or '.join(EXTRACTOR_KINDS)} in it, and no ResourceSlice with sharingAffinity"
+        )
     return [located(document, parse_extractors) for document in documents]
 
 

@@ -83,8 +83,9 @@ def run(args: argparse.Namespace) -> int:
         raise CommandError(
             "nothing to check: the files have no slices, SharingAffinityDrivers or node groups"
         )
-    findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version)
-    if args.target == "native":
+    native = args.target == "native"
+    findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version, native=native)
+    if native:
         findings += native_findings(documents)
     warn(guards.suggestions(documents))
     if args.output == "json":

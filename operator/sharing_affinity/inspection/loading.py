@@ -32,9 +32,14 @@ from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kin
 from sharing_affinity.manifests.claim_templates import TEMPLATE
 from sharing_affinity.manifests.documents import Document, InputError, read, warn
 from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
+from sharing_affinity.manifests.native_pools import assumed_fence, has_native_field
 from sharing_affinity.manifests.new_pods import PodDefaults
 
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
+_NATIVE_FIELD: Final = (
+    "only the native feature reads this field; the answer assumes it, and uses the operator's rules "
+    "(docs/native.md)"
+)
 _SCHEMAS = {
     names.NODE_GROUP_KIND: (names.NODE_GROUP_PLURAL, ("",)),
     names.DRIVER_KIND: (names.DRIVER_PLURAL, ("spec.lockLimits", "spec.acceptedValues")),
@@ -127,6 +132,7 @@ class _Loader:
         if apply:
             rollout_steps.begin(simulation, len(plans))
         self._fence()
+        self._assume_native_feature()
         extract_all(self._engine)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         return simulation
@@ -253,6 +259,16 @@ class _Loader:
             found = engine.slice_status(document.raw["metadata"]["name"])
             if found is not None and not found.accepted:
                 self._refuse(document, found.accepted_message)
+
+    def _assume_native_feature(self) -> None:
+        """Let the engine stand in for kube-scheduler in the native pools of the files."""
+        slices = [d for d in self._inventory.of_kind("ResourceSlice") if d.origin and has_native_field(d.raw)]
+        fenced = set(self._engine.affinity_pools()) if slices else set()
+        for document in slices:
+            spec = document.raw["spec"]
+            if (pool := (spec["driver"], spec["pool"]["name"])) not in fenced:
+                self._engine.observe(Applied(assumed_fence(*pool)), EPOCH)
+                self._inventory.notes.add(document, "spec.sharingAffinity", _NATIVE_FIELD)
 
     def _refuse(self, document: Document, message: str) -> None:
         self._inventory.notes.add(document, "spec.sharingAffinity", f"not accepted: {message}")

@@ -12,11 +12,13 @@ from sharing_affinity.api import (
     parse_affinity_driver,
     parse_class,
     parse_metadata_slice,
+    parse_slice,
 )
 from sharing_affinity.extraction import CelEvaluator, RequestKeys, extract, in_scope_configs
 from sharing_affinity.manifests.claim_templates import checked
 from sharing_affinity.manifests.claim_templates import parse as parse
 from sharing_affinity.manifests.documents import Document, check_version, located
+from sharing_affinity.manifests.native_pools import has_native_field
 
 CLAIM_KINDS: Final = ("ResourceClaim", "ResourceClaimTemplate")
 EXTRACTOR_KINDS: Final = (names.SLICE_KIND, names.DRIVER_KIND)
@@ -53,9 +55,17 @@ def _ordered(extractors: Iterable[Extractor]) -> tuple[Extractor, ...]:
     return tuple(sorted(extractors, key=lambda extractor: extractor.name))
 
 
+def has_extractors(raw: Mapping[str, Any]) -> bool:
+    """Whether an object is one for `parse_extractors`."""
+    return raw["kind"] in EXTRACTOR_KINDS or has_native_field(raw)
+
+
 def parse_extractors(raw: Mapping[str, Any]) -> MetadataSlice:
-    """A SharingAffinitySlice, or a SharingAffinityDriver as the slice of a pool without a name."""
+    """A slice of either kind, or a SharingAffinityDriver as the slice of a pool without a name."""
     if raw["kind"] == names.SLICE_KIND:
         return parse_metadata_slice(raw)
+    if raw["kind"] == "ResourceSlice":
+        own = parse_slice(raw)
+        return MetadataSlice(own.meta, own.driver, own.pool, own.generation, own.count, own.extractors)
     found = parse_affinity_driver(raw)
     return MetadataSlice(found.meta, found.meta.name, "", 0, 0, found.extractors, found.unsupported)

@@ -33,7 +33,7 @@ def test_differences_to_the_native_field_are_reported(cli: Cli) -> None:
     assert kind == "SharingAffinitySlice"
     assert (path, other) == ("spec.sharingAffinity[1].name", "spec.sharingAffinity[0].expression")
     assert "must be a lower-case DNS label" in name
-    assert variable == "subnet: rename the variable object to parameters"
+    assert variable.startswith("subnet: rename the variable object to parameters")
 
 
 @pytest.mark.parametrize("extractors", [o.metadata_slice([PORTABLE]), o.affinity_driver([PORTABLE])])

@@ -10,13 +10,14 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from sharing_affinity.api import BadObject, DeviceConfig, Extractor, names
+from sharing_affinity.api import BadObject, DeviceConfig, Extractor
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.config_fields import fields_of
 from sharing_affinity.api.extractors import read_extractors
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.extraction import CelEvaluator, SliceError, extract
 from sharing_affinity.manifests.documents import Document
+from sharing_affinity.manifests.request_keys import has_extractors
 
 _PLAIN = re.compile(r"\w+(\.\w+)+")
 
@@ -25,9 +26,9 @@ def suggestions(documents: Sequence[Document]) -> Iterator[str]:
     """Yield one line for each extractor, however many pools have it."""
     first: dict[Extractor, tuple[Document, int]] = {}
     for document in documents:
-        if (kind := document.raw["kind"]) in (names.SLICE_KIND, names.DRIVER_KIND):
+        if has_extractors(document.raw):
             with suppress(BadObject):  # a finding says so
-                spec = Reader.document_of(document.raw, kind).obj("spec")
+                spec = Reader.document_of(document.raw, document.raw["kind"]).obj("spec")
                 for index, extractor in enumerate(read_extractors(spec, [])):
                     first.setdefault(extractor, (document, index))
     evaluator = CelEvaluator()

@@ -30,7 +30,7 @@ from sharing_affinity.extraction import (
     in_scope_configs,
 )
 from sharing_affinity.manifests.documents import Document
-from sharing_affinity.manifests.request_keys import CLAIM_KINDS, EXTRACTOR_KINDS, parse_extractors, requests
+from sharing_affinity.manifests.request_keys import CLAIM_KINDS, has_extractors, parse_extractors, requests
 
 _LABEL: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
@@ -39,7 +39,7 @@ def native_findings(documents: Sequence[Document]) -> Iterator[LintFinding]:
     """Find the problems of slices, and of the claims that use them, in addition to those of `lint`."""
     slices = []
     for document in documents:
-        if document.raw["kind"] in EXTRACTOR_KINDS:
+        if has_extractors(document.raw):
             with suppress(BadObject):
                 slices.append(parse_extractors(document.raw))
                 yield from _extractors(document, slices[-1])
@@ -89,7 +89,10 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
         try:
             native.compile(extractor.expression, output="string")
         except CompileError:
-            message = f"{extractor.name}: rename the variable object to parameters"
+            message = (
+                f"{extractor.name}: rename the variable object to parameters; the KEP's text has object, but "
+                "its implementation does not"
+            )
             yield finding(document, f"{path}.expression", "native", message)
 
 

@@ -28,6 +28,7 @@ from sharing_affinity.checks import bounds
 from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
 from sharing_affinity.manifests.documents import Document, version_problem
 from sharing_affinity.manifests.kinds import kubernetes_version
+from sharing_affinity.manifests.native_pools import assumed_fence
 
 KINDS = (names.SLICE_KIND, names.DRIVER_KIND, names.NODE_GROUP_KIND, "ResourceSlice")
 """At least one object has to be of these kinds."""
@@ -50,9 +51,16 @@ class LintFinding:
 
 
 def lint(
-    documents: Sequence[Document], *, rule_fences: bool = False, version: KubernetesVersion | None = None
+    documents: Sequence[Document],
+    *,
+    rule_fences: bool = False,
+    version: KubernetesVersion | None = None,
+    native: bool = False,
 ) -> list[LintFinding]:
-    """Find all problems of slices, drivers and node groups. Other kinds are ignored."""
+    """Find all problems of slices, drivers and node groups. Other kinds are ignored.
+
+    With ``native``, a pool whose extractors are in ResourceSlices needs no taint.
+    """
     version = version or kubernetes_version(documents, DEFAULT_VERSION)
     findings: list[LintFinding] = []
     environment, checker = extraction.environment(), SchemaChecker()
@@ -99,7 +107,8 @@ def lint(
             findings.append(finding(document, "apiVersion", "schema", unsupported))
         elif kind == "ResourceSlice":
             try:
-                slices.append((document, parse_slice(document.raw)))
+                slices.append((document, member := parse_slice(document.raw)))
+                findings += _extractors(document, member, environment)
             except BadObject as problem:
                 findings.append(finding(document, problem.path, "schema", problem.problem))
         elif kind == "DeviceTaintRule":
@@ -110,7 +119,7 @@ def lint(
     for document, declared in valid:
         problems = bounds.without_effect(declared, [m for _, m in metadata] + [s for _, s in slices])
         findings += (finding(document, path, "pool", problem) for path, problem in problems)
-    findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences, version))
+    findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences, version, native))
     return findings
 
 
@@ -136,7 +145,7 @@ def _together(document: Document, found: AffinityDriver, environment: Environmen
 
 
 def _extractors(
-    document: Document, found: MetadataSlice | AffinityDriver, environment: Environment
+    document: Document, found: MetadataSlice | ResourceSlice | AffinityDriver, environment: Environment
 ) -> Iterator[LintFinding]:
     for i, extractor in enumerate(found.extractors):
         path = f"spec.sharingAffinity[{i}].expression"
@@ -163,6 +172,7 @@ def _pools(
     environment: Environment,
     rule_fences: bool,
     version: KubernetesVersion,
+    native: bool,
 ) -> Iterator[LintFinding]:
     estimate = pools.estimates(environment)
     members: dict[tuple[str, str], list[tuple[Document, ResourceSlice]]] = defaultdict(list)
@@ -174,13 +184,14 @@ def _pools(
     for driver, pool in sorted({*members, *described}):
         own, about = members[driver, pool], described[driver, pool]
         first = (about or own)[0][0]
-        if own:
+        if any(member.devices or not member.extractors for _, member in own):
+            assumed = native and any(member.extractors for _, member in own)
             judged = pools.validate(
                 driver,
                 pool,
                 [member for _, member in own],
                 [meta for _, meta in about],
-                rules=rules,
+                rules=[*rules, parse_taint_rule(assumed_fence(driver, pool))] if assumed else rules,
                 rule_fences=rule_fences,
                 declared=drivers.get(driver),
                 estimate=estimate,
@@ -188,15 +199,22 @@ def _pools(
             )
             if judged.state not in (pools.PoolState.JOINED, pools.PoolState.STOCK):
                 message = f"pool {driver}/{pool}: {judged.state}: {judged.message}"
+                if judged.state is pools.PoolState.MANAGED_BY_SCHEDULER:
+                    message += f"; add --target native, or move the extractors to a {names.DRIVER_KIND}"
                 yield finding(first, "", "pool", message)
+            elif assumed and not judged.complete:  # its newest generation has no device to taint
+                yield finding(first, "", "pool", f"pool {driver}/{pool}: {judged.message}")
         else:
-            yield from _described_only(driver, pool, about, estimate)
+            yield from _described_only(driver, pool, own or about, estimate)
 
 
 def _described_only(
-    driver: str, pool: str, about: Sequence[tuple[Document, MetadataSlice]], estimate: pools.Estimate
+    driver: str,
+    pool: str,
+    about: Sequence[tuple[Document, MetadataSlice | ResourceSlice]],
+    estimate: pools.Estimate,
 ) -> Iterator[LintFinding]:
-    """Check the rules of a pool that need no ResourceSlice."""
+    """Check the rules of a pool that need no devices."""
     newest = max(meta.generation for _, meta in about)
     documents = {id(meta): document for document, meta in about if meta.generation == newest}
     current = [meta for _, meta in about if meta.generation == newest]
