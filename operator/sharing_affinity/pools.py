@@ -31,13 +31,14 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.bounds import AcceptedValues
 from sharing_affinity.api.cost_advice import estimated_cost
+from sharing_affinity.api.keys import some
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.lenient import lenient_slices
 from sharing_affinity.api.reasons import PoolState as PoolState
 from sharing_affinity.api.taints import Taint
 
 REMEDIES: Final = {
-    PoolState.INCOMPLETE: "wait until the driver has published the rest",
+    PoolState.INCOMPLETE: "if this lasts, check that the driver runs and publishes all slices",
     PoolState.INVALID: "publish a corrected generation",
     PoolState.UNSUPPORTED: "publish without it, or use a version of the operator that knows it",
     PoolState.UNFENCED: "taint every device, or publish no SharingAffinitySlice",
@@ -94,6 +95,9 @@ class Pool:
     by_namespace: bool = False
     """The namespace of a claim is one of its keys. This is equal for all affinity pools of a driver."""
     accepted_values: AcceptedValues | None = None
+    leftovers: tuple[str, ...] = ()
+    """The names of its SharingAffinitySlices, if it has no ResourceSlice of any generation. When a driver has
+    gone, the kubelet deletes only its ResourceSlices."""
 
     @property
     def id(self) -> PoolId:
@@ -143,9 +147,19 @@ Estimate = Callable[[str], int | None]
 """The worst-case cost of an expression, or ``None`` if it does not compile."""
 
 
+def leftover_problem(slices: Sequence[str]) -> str:
+    """Name the SharingAffinitySlices that have no ResourceSlice."""
+    return f"no ResourceSlice, only {names.SLICE_KIND} {some(slices)}"
+
+
+def leftover_remedy(selection: str, plural: str = names.SLICE_PLURAL) -> str:
+    """Advise on objects that outlive their driver. Nothing shows whether the driver will return."""
+    return f"check that the driver's pods run; if it was removed, run `kubectl delete {plural} {selection}`"
+
+
 def describe(pool: Pool) -> str:
     """The message of a pool, with what has to happen next."""
-    remedy = REMEDIES.get(pool.state)
+    remedy = leftover_remedy(" ".join(pool.leftovers)) if pool.leftovers else REMEDIES.get(pool.state)
     return f"{pool.message}; {remedy}" if pool.message and remedy else pool.message
 
 
@@ -158,6 +172,7 @@ class _Facts:
     devices: tuple[PoolDevice, ...]
     described: bool
     """Whether a SharingAffinitySlice of any generation names the pool."""
+    leftovers: tuple[str, ...]
     affinity: bool
     extractors: tuple[Extractor, ...]
     declared: AffinityDriver | None
@@ -236,6 +251,7 @@ def validate(
         metadata=tuple(newest),
         devices=devices,
         described=bool(all_metadata),
+        leftovers=() if all_slices else tuple(sorted(m.meta.name for m in all_metadata)),
         affinity=tainted or own,
         extractors=_extractors([declared] if declared is not None else owners),
         declared=declared,
@@ -271,6 +287,7 @@ def validate(
         preferred=preferred,
         by_namespace=by_namespace and facts.affinity,
         accepted_values=accepted_values,
+        leftovers=facts.leftovers,
     )
 
 
@@ -420,6 +437,8 @@ def _count(facts: _Facts) -> _Verdict | None:
     generation = (members or metadata)[0].generation
     if not metadata and facts.described and not facts.native:
         return _Verdict(PoolState.INCOMPLETE, f"no {names.SLICE_KIND} of generation {generation} yet")
+    if facts.leftovers:
+        return _Verdict(PoolState.INCOMPLETE, leftover_problem(facts.leftovers))
     if not members:
         return _Verdict(PoolState.INCOMPLETE, f"no ResourceSlice of generation {generation} yet")
     own, declared = len(members), sorted({s.count for s in members})

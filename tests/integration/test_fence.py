@@ -162,7 +162,7 @@ def test_cleanup_passes_the_policy_and_leaves_no_ready_condition(own_control_pla
 def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
     site = Site(own_control_plane, "default")
     blocks = re.findall(r"```sh\n(.*?) *```", (ROOT / "docs/uninstall.md").read_text(), re.DOTALL)
-    close, turn_off, _helm, _cleanup, definitions, reopen = map(textwrap.dedent, blocks)
+    close, turn_off, _helm, _cleanup, definitions, reopen, _driver = map(textwrap.dedent, blocks)
     with running(install(site.cluster), *FLAGS):
         contend(site)
         shell(site.cluster, close, DRIVER=site.driver)

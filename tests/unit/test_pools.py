@@ -120,7 +120,7 @@ def slices(*raws: JSON) -> PoolLocks:
         ([o.metadata_slice(), o.device_slice()], "Joined", ""),
         ([o.metadata_slice(), o.device_slice(count=2)], "Joined", ""),
         ([o.metadata_slice(count=3), o.device_slice()], "Incomplete", "2 of 3 slices"),
-        ([o.metadata_slice()], "Incomplete", "no ResourceSlice of generation 1"),
+        ([o.metadata_slice()], "Incomplete", "no ResourceSlice, only SharingAffinitySlice node-a-meta"),
         ([o.metadata_slice(), o.device_slice(generation=2)], "Incomplete", "no SharingAffinitySlice"),
         ([o.metadata_slice(generation=2), o.device_slice()], "Incomplete", "no ResourceSlice of gen"),
         ([o.metadata_slice(count=1), o.device_slice()], "Invalid", "2 slices are there, but"),

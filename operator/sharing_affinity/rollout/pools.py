@@ -37,6 +37,8 @@ class LivePool:
     devices: tuple[str, ...]
     metadata: tuple[dict[str, Any], ...]
     declared: tuple[Extractor, ...] | None = None
+    abandoned: bool = False
+    """It has no ResourceSlice."""
 
     @property
     def extractors(self) -> tuple[Extractor, ...]:
@@ -89,9 +91,10 @@ async def read(client: Client, driver: str) -> Snapshot:
     keys = parse_affinity_driver(declared).extractors if declared is not None else None
     pools = {}
     for name in sorted({*devices, *metadata}):
+        abandoned = name not in devices
         newest = max(devices[name], default=0)
         ordered = sorted(metadata[name], key=lambda item: str(item["metadata"]["name"]))
-        pools[name] = LivePool(tuple(devices[name][newest]), tuple(ordered), keys)
+        pools[name] = LivePool(tuple(devices[name][newest]), tuple(ordered), keys, abandoned)
     return Snapshot(pools, tuple(claims), tuple(unreadable), declared)
 
 

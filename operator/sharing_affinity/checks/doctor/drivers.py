@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Any
 
 from sharing_affinity.api import names, reasons
@@ -17,6 +18,7 @@ from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, DeviceState, DriverStatus, Engine, Options, PoolLocks
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import odd_holders
+from sharing_affinity.pools import Pool, leftover_problem, leftover_remedy
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.kinds import DRIVERS, METADATA
@@ -45,13 +47,17 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
         if not engine.driver_pools(driver):
             hint = suggestion(driver, sorted({pool.driver for pool in engine.published()[1]}))
             remedy = "check that the driver's pods run, and read their logs"
+            if driver in declared:
+                remedy = leftover_remedy(driver, names.DRIVER_PLURAL)
             found = f"driver {driver} publishes no slices{_withdrawn(table) or hint}"
             findings.append(Finding("slices", WRONG, found, remedy))
         elif driver not in adopted:
             found = f"driver {driver} has no sharing affinity: kube-scheduler allocates its devices"
             findings.append(Finding("slices", WRONG, found, f"create a {names.DRIVER_KIND} for it"))
         else:
-            findings += _pools(driver, table, objects)
+            published = engine.driver_pools(driver)
+            findings += _leftovers(driver, published, table)
+            findings += _pools(driver, table, objects, {pool.name for pool in published if pool.leftovers})
         for finding in findings:
             yield finding
 
@@ -84,7 +90,22 @@ def _withdrawn(table: Sequence[PoolLocks]) -> str:
     return f"; {held} device(s) are in use, and withdrawn" if held else ""
 
 
-def _pools(driver: str, table: Sequence[PoolLocks], objects: Sequence[Json]) -> Iterator[Finding]:
+def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -> Iterator[Finding]:
+    """Yield one finding for all nodes that the driver has left. Its command spares the other nodes."""
+    left = {pool.name: pool.leftovers for pool in pools if pool.leftovers}
+    if not left:
+        return
+    slices = sorted(chain.from_iterable(left.values()))
+    found = f"driver {driver}, pool {some(sorted(left))}: {leftover_problem(slices)}"
+    if held := sum(len(pool.devices) for pool in table if pool.pool in left):
+        found += f"; {held} device(s) are in use, and their pods cannot end without the driver"
+    selection = f"--field-selector spec.driver={driver}" if len(left) == len(pools) else " ".join(slices)
+    yield Finding("slices", WRONG, found, leftover_remedy(selection))
+
+
+def _pools(
+    driver: str, table: Sequence[PoolLocks], objects: Sequence[Json], left: set[str]
+) -> Iterator[Finding]:
     pools = [pool for pool in table if pool.reason != reasons.GONE]  # as is normal while a node restarts
     reported = {
         raw["spec"]["pool"]["name"]: (condition["reason"], condition["message"])
@@ -94,7 +115,7 @@ def _pools(driver: str, table: Sequence[PoolLocks], objects: Sequence[Json]) -> 
         if condition["type"] not in (reasons.ACCEPTED, reasons.JOINED)
     }
     problems: dict[tuple[str, str], list[str]] = {}
-    for pool in pools:
+    for pool in (pool for pool in pools if pool.pool not in left):
         if problem := reported.get(pool.pool) if pool.status else (pool.reason, pool.message):
             problems.setdefault(problem, []).append(pool.pool)
         for device in pool.devices if pool.status else ():
@@ -106,7 +127,7 @@ def _pools(driver: str, table: Sequence[PoolLocks], objects: Sequence[Json]) -> 
                 yield Finding("devices", WRONG, found, remedy)
     for (reason, message), affected in problems.items():
         yield Finding("slices", WRONG, f"driver {driver}, pool {some(affected)}: {message}", _look_up(reason))
-    if good := len(pools) - sum(map(len, problems.values())):
+    if good := len(pools) - len(left) - sum(map(len, problems.values())):
         yield Finding(
             "slices", OK, f"driver {driver}: {good} of {len(pools)} pools are usable{_withdrawn(table)}"
         )

@@ -93,6 +93,7 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
                 print(f"not rolled out: {', '.join(raced)}: the slices changed during every attempt")
             elif pending and args.wait:
                 print(f"not published yet: {', '.join(pending)}; check that the driver runs on these nodes")
+            _warn_of_leftovers(now)
             return FINDINGS if skipped or raced or (pending and args.wait) else GOOD
         await asyncio.sleep(PAUSE)
 
@@ -177,6 +178,7 @@ async def _status(client: Client, args: argparse.Namespace) -> int:
     from sharing_affinity.cli.extractors import printing
 
     now = await _read(client, args)
+    _warn_of_leftovers(now)
     changes = _changes(now, args.driver, lambda _, pool: pool.extractors)
     if args.output != "table":
         content = [{**printing.as_json(c), "rolledOut": _progress(now.pools[c.pool])} for c in changes]
@@ -220,6 +222,16 @@ async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
     if missing or not chosen:
         raise CommandError(f"driver {args.driver} publishes no pool {', '.join(missing)}".rstrip())
     return replace(now, pools={name: now.pools[name] for name in sorted(chosen)})
+
+
+def _warn_of_leftovers(now: Snapshot) -> None:
+    """Name the slices for which no driver may ever publish other extractors."""
+    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.pools import leftover_problem, leftover_remedy
+
+    left = [raw["metadata"]["name"] for pool in now.pools.values() if pool.abandoned for raw in pool.metadata]
+    if left:
+        warn([f"{leftover_problem(left)}; {leftover_remedy(' '.join(left))}"])
 
 
 def _wanted(args: argparse.Namespace) -> Wanted:
