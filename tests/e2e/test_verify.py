@@ -1,4 +1,4 @@
-"""`sharing-affinity verify` with real kubelets: the NIC driver, and one that refuses nothing."""
+"""`sharing-affinity verify` with real kubelets: the NIC and Go drivers, and copies that refuse nothing."""
 
 from __future__ import annotations
 
@@ -8,13 +8,16 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.operator import STEADY_LEASE
+from harness import go_driver
+from harness.health import doctor
+from harness.operator import STEADY_LEASE, Site
 
-from e2e import demo
+from e2e import demo, images
 from e2e.cluster import Cluster, wait_for
 from e2e.installation import AsPods
 from e2e.product import NIC_DRIVER, PYTHON_PATH, Product
@@ -56,14 +59,11 @@ def driver(installed: Cluster) -> Iterator[Product]:
 def start(cluster: Cluster, folder: Path, *flags: str) -> subprocess.Popen[str]:
     file = folder / "claims.json"
     file.write_text("\n".join(json.dumps(demo.claim_template(subnet, subnet)) for subnet in ("a", "b")))
-    argv = [
-        sys.executable,
-        "-m",
-        "sharing_affinity",
-        "verify",
-        f"--driver={NIC_DRIVER}",
-        f"--filename={file}",
-    ]
+    return verify(cluster, NIC_DRIVER, file, *flags)
+
+
+def verify(cluster: Cluster, driver: str, file: Path, *flags: str) -> subprocess.Popen[str]:
+    argv = [sys.executable, "-m", "sharing_affinity", "verify", f"--driver={driver}", f"--filename={file}"]
     argv += [f"--kubeconfig={cluster.kubeconfig}", "--output=json", *flags]
     env = {**os.environ, "PYTHONPATH": PYTHON_PATH}
     return subprocess.Popen(argv, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -114,3 +114,85 @@ def test_ctrl_c_leaves_nothing(driver: Product, tmp_path: Path, number: signal.S
     assert (process.returncode, out) == (130, "")
     assert "deleting namespace" in err
     assert "Traceback" not in err
+
+
+@pytest.fixture(scope="module")
+def for_radios(installed: Cluster) -> Iterator[Cluster]:
+    yield installed
+    go_driver.remove(installed)
+
+
+@pytest.fixture
+def radios(for_radios: Cluster, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """The Go driver runs on both nodes."""
+    careless = getattr(request, "param", "") == "careless"
+    sources = go_driver.without_comparison(tmp_path) if careless else go_driver.FOLDER
+    go_driver.load(for_radios, sources, tmp_path)
+    try:
+        go_driver.start(for_radios)
+        yield for_radios
+        wait_for("no file of a claim is left", lambda: not go_driver.claim_files(for_radios))
+    finally:
+        go_driver.stop(for_radios)
+
+
+@pytest.mark.parametrize(
+    ("radios", "verdict", "said"),
+    [
+        pytest.param("careless", "wrong", "does not refuse", marks=pytest.mark.long),
+        ("unchanged", "ok", "is in use with another band"),
+    ],
+    indirect=["radios"],
+)
+def test_the_go_driver_passes_only_with_its_comparison(radios: Cluster, verdict: str, said: str) -> None:
+    process = verify(radios, go_driver.DRIVER, go_driver.FOLDER / "claims.yaml", "--yes")
+    account = f"--service-account={go_driver.NAME}/{go_driver.NAME}"
+    examined = doctor(radios.kubeconfig, f"--driver={go_driver.DRIVER}", account)
+    found = findings(process)
+    assert [verdict for verdict, _ in found.values()] == ["ok", "ok", "ok", "ok", verdict]
+    assert said in found["refuse"][1]
+    assert process.returncode == (verdict == "wrong")
+    assert "rights" in examined["ok"]
+
+
+def use_radio(site: Site, name: str, *configs: dict[str, str]) -> None:
+    """Create a pod for the first radio of the first node."""
+    first = {"cel": {"expression": f'device.attributes["{go_driver.DRIVER}"].name == "radio0"'}}
+    request = {"name": "radio", "exactly": {"deviceClassName": go_driver.DRIVER, "selectors": [first]}}
+    kind = {"apiVersion": f"{go_driver.DRIVER}/v1", "kind": "RadioConfig"}
+    config = [{"opaque": {"driver": go_driver.DRIVER, "parameters": kind | one}} for one in configs]
+    site.add_claim(name, {"devices": {"requests": [request], "config": config}})
+    container = {"name": "main", "image": images.TEST, "resources": {"claims": [{"name": "c0"}]}}
+    node = {"kubernetes.io/hostname": site.cluster.nodes()[0].name}
+    site.pod(name, containers=[container], nodeSelector=node)
+
+
+def band_of(site: Site, name: str) -> str:
+    wait_for(f"pod {name} runs", lambda: site.get_pod(name)["status"]["phase"] == "Running")
+    seen = site.cluster.kubectl("-n", site.namespace, "exec", name, "--", "/test", "env", "RADIO_radio0")
+    return seen.strip().partition("=")[2]
+
+
+def refusal_of(site: Site, name: str) -> str:
+    query = f"involvedObject.name={name},reason=FailedPrepareDynamicResources"
+    path = f"/api/v1/namespaces/{site.namespace}/events?fieldSelector={query}"
+    return str(
+        wait_for(f"pod {name} is refused", lambda: site.cluster.request("GET", path)["items"])[0]["message"]
+    )
+
+
+def test_the_go_driver_knows_its_bands_after_a_restart(radios: Cluster, namespace: str) -> None:
+    with closing(Site(radios, namespace)) as site:
+        use_radio(site, "holder")
+        assert band_of(site, "holder") == "uhf"
+        go_driver.stop(radios)
+        go_driver.start(radios)
+        # From now on kube-scheduler allocates, so only the driver compares.
+        radios.kubectl("delete", "sad", go_driver.DRIVER, "--cascade=foreground")
+        use_radio(site, "other", {"band": "vhf"})
+        use_radio(site, "typo", {"Band": "uhf"})
+        assert "radio0 is in use with another band" in refusal_of(site, "other")
+        assert 'unknown field "Band"' in refusal_of(site, "typo")
+        use_radio(site, "same", {"band": "vhf"}, {"band": "uhf"})
+        assert band_of(site, "same") == "uhf"
+        assert len(go_driver.claim_files(radios)) == 4

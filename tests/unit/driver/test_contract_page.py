@@ -17,7 +17,7 @@ PYTHON = (ROOT / "docs/python-driver.md").read_text()
 
 
 def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:
-    blocks = re.findall(r"```yaml\n(.*?)```", TEXT, re.DOTALL)
+    blocks = re.findall(r"```yaml\n(apiVersion.*?)```", TEXT.partition("# What to publish")[2], re.DOTALL)
     path = tmp_path / "pool.yaml"
     path.write_text("---\n".join(blocks))
     documents = read([str(path)])

@@ -17,6 +17,12 @@ if TYPE_CHECKING:
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 GATES = {"allowMultipleAllocations": "DRAConsumableCapacity", "taints": "DRADeviceTaints"}
 """Fields of a device that an API server drops if the feature gate is off."""
+_ADOPTED_RIGHTS = (
+    ("resource.k8s.io", "resourceclaims", ("get",)),
+    ("resource.k8s.io", "resourceslices", ("list", "watch", "create", "update", "delete")),
+    ("", "nodes", ("get",)),
+)
+"""What Kubernetes' package kubeletplugin needs."""
 _DRIVER_RIGHTS = (
     ("resource.k8s.io", "resourceclaims", ("get",)),
     ("resource.k8s.io", "resourceslices", ("get", "list", "watch", "create", "update", "delete")),
@@ -102,17 +108,32 @@ async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
             yield Finding("fields", OK, f"the API server stores all fields of a {kind.kind}")
 
 
-def rights(driver: str) -> list[tuple[str, str, str, str]]:
+def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, str]]:
     """The permissions that a driver needs: (verb, API group, resource, name)."""
-    plain = [(verb, group, resource, "") for group, resource, verbs in _DRIVER_RIGHTS for verb in verbs]
+    rules = _ADOPTED_RIGHTS if adopted else _DRIVER_RIGHTS
+    plain = [(verb, group, resource, "") for group, resource, verbs in rules for verb in verbs]
+    if adopted:
+        return plain
     return [*plain, ("associated-node:patch", "resource.k8s.io", "resourceclaims/driver", driver)]
+
+
+async def _is_adopted(client: Client, driver: str) -> bool:
+    """Whether a SharingAffinityDriver has the extractors, so that the driver need not publish them."""
+    from sharing_affinity.runtime.kube.errors import ApiError
+    from sharing_affinity.runtime.kube.kinds import DRIVERS
+
+    try:
+        declared = await client.request("GET", DRIVERS.item("", driver))
+    except ApiError:
+        return False
+    return bool(declared["spec"].get("sharingAffinity"))
 
 
 async def _rights(client: Client, driver: str, account: str) -> Finding:
     from sharing_affinity.runtime.kube.errors import ApiError
 
     missing = []
-    for verb, group, path, name in rights(driver):
+    for verb, group, path, name in rights(driver, adopted=await _is_adopted(client, driver)):
         resource, _, subresource = path.partition("/")
         asked = {"verb": verb, "group": group, "resource": resource, "subresource": subresource, "name": name}
         user = f"system:serviceaccount:{account.replace('/', ':')}"
