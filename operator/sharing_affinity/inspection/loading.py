@@ -232,9 +232,11 @@ class _Loader:
         plural, fields = _SCHEMAS[document.raw["kind"]]
         schema = crd_schema.schema_of(plural)
         for path, problem in crd_schema.SchemaChecker().check(crd_schema.as_stored(document.raw), schema):
+            if not path.startswith(fields):
+                continue
             if problem.startswith(crd_schema.UNKNOWN_FIELD):
                 inventory.notes.add(document, path, problem)
-            elif path.startswith(fields):
+            else:
                 inventory.problems.append(document.describe(path, problem))
                 valid = False
         return valid
