@@ -31,6 +31,7 @@ from e2e.product import Process, Product
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 NODE = "node-a"
+FPGA = "fpga.sharingaffinity.dev"
 
 
 class Stage:
@@ -53,6 +54,26 @@ class Stage:
     def claim(self, subnet: str, device: str = "eth1") -> str:
         """A claim allocated by hand; its name."""
         return str(nic_claim(self.cluster, self.namespace, NODE, subnet, device)["metadata"]["name"])
+
+    def fpga_claim(self) -> str:
+        """A claim on fpga0, whose bitstream is the namespace; its name."""
+        parameters = {"apiVersion": f"{FPGA}/v1", "kind": "FPGAConfig", "bitstream": self.namespace}
+        devices = {
+            "requests": [{"name": "fpga", "exactly": {"deviceClassName": f"shared-{FPGA}"}}],
+            "config": [{"opaque": {"driver": FPGA, "parameters": parameters}}],
+        }
+        path = f"/apis/resource.k8s.io/v1/namespaces/{self.namespace}/resourceclaims"
+        claim = self.cluster.request(
+            "POST", path, {"metadata": {"name": "fpga"}, "spec": {"devices": devices}}
+        )
+        allocate(self.cluster, claim, NODE, "fpga0", driver=FPGA)
+        return "fpga"
+
+    def opens_fpga(self, name: str) -> bool:
+        printed = self.cluster.kubectl(
+            "-n", self.namespace, "exec", name, "--", "/test", "open", "/dev/fpga0"
+        )
+        return printed.startswith("Dc")
 
     def pod(self, name: str, *claims: str) -> None:
         """Create a pod that uses the claims and waits for its end."""
@@ -221,42 +242,29 @@ def test_driver_killed_while_pods_run_keeps_their_locks(stage: Stage) -> None:
 def test_a_driver_killed_during_a_prepare(stage: Stage) -> None:
     """The FPGA is being programmed when the driver dies; the kubelet's retry finishes with the next one."""
     process = stage.start("--program-seconds=30", profile="fpga")
-    fpga = "fpga.sharingaffinity.dev"
-    parameters = {"apiVersion": f"{fpga}/v1", "kind": "FPGAConfig", "bitstream": stage.namespace}
-    claim = {
-        "apiVersion": "resource.k8s.io/v1",
-        "kind": "ResourceClaim",
-        "metadata": {"name": "fpga"},
-        "spec": {
-            "devices": {
-                "requests": [{"name": "fpga", "exactly": {"deviceClassName": f"shared-{fpga}"}}],
-                "config": [{"opaque": {"driver": fpga, "parameters": parameters}}],
-            }
-        },
-    }
-    path = f"/apis/resource.k8s.io/v1/namespaces/{stage.namespace}/resourceclaims"
-    created = stage.cluster.request("POST", path, claim)
-    allocate(stage.cluster, created, NODE, "fpga0", driver=fpga)
-    stage.pod("one", "fpga")
+    stage.pod("one", stage.fpga_claim())
     wait_for(
         "prepare begun",
-        lambda: [claim["phase"] for claim in stage.prepared(fpga)] == ["Started"],
+        lambda: [claim["phase"] for claim in stage.prepared(FPGA)] == ["Started"],
     )
     process.kill()
     assert stage.cdi_files() == []
     stage.start("--program-seconds=1", profile="fpga")
     stage.running("one")
     assert stage.environment("one")["FPGA_BITSTREAM"] == stage.namespace
+    assert stage.opens_fpga("one")
 
 
 def test_rebooted_node_gets_its_devices_again(stage: Stage) -> None:
-    process = stage.start()
-    stage.pod("one", stage.claim("a"))
+    processes = stage.start(), stage.start("--program-seconds=0", profile="fpga")
+    stage.pod("one", stage.claim("a"), stage.fpga_claim())
     stage.running("one")
-    process.kill()
+    for process in processes:
+        process.kill()
     stage.cluster.reboot(NODE, wipe_cdi=True)
     assert stage.cdi_files() == []
     stage.start()
+    stage.start(profile="fpga")
 
     def running_again() -> bool:
         pod = stage.cluster.request("GET", f"{stage._pods()}/one")
@@ -264,6 +272,7 @@ def test_rebooted_node_gets_its_devices_again(stage: Stage) -> None:
         return status["restartCount"] > 0 and "running" in status["state"]
 
     wait_for("the pod runs again", running_again)
+    assert stage.opens_fpga("one")
     assert stage.environment("one")["NIC_SUBNET"] == "a"
 
 

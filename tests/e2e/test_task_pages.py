@@ -2,6 +2,7 @@
 
 import json
 import shlex
+from functools import partial
 
 import pytest
 import yaml
@@ -14,6 +15,7 @@ from harness.transcripts import Command, Driver, File, Script, steps
 
 from e2e import images, local
 from e2e.cluster import wait_for
+from e2e.errors import ClusterError
 from e2e.installation import AsPods
 from e2e.product import DRIVER_NAMESPACES, ROOT
 
@@ -55,6 +57,50 @@ def reader(two_nodes, installed, namespace, tmp_path):
     # Pods can only end while the driver runs.
     two_nodes.kubectl("-n", namespace, "delete", "deployments", "--all", "--cascade=foreground", timeout=120)
     two_nodes.kubectl("-n", namespace, "delete", "pods", "--all", timeout=120)
+
+
+def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, namespace):
+    """What docs/real-hardware.md says about the mock, with the shipped DaemonSet and unprivileged pods."""
+    follow(Driver(("fpga",)), reader, installed)
+    template, _ = yaml.safe_load_all((ROOT / "examples/fpga-deployment.yaml").read_text())
+    two_nodes.apply({**template, "metadata": {"name": "ml-v1", "namespace": namespace}})
+    kubectl = partial(two_nodes.kubectl, "-n", namespace)
+    for name, claims in {"one": "a", "two": "ab", "plain": ""}.items():
+        container = {
+            "name": "main",
+            "image": images.TEST,
+            "resources": {"claims": [{"name": claim} for claim in claims]},
+            "securityContext": {"runAsUser": 1000, "readOnlyRootFilesystem": True},
+        }
+        spec = {
+            "containers": [container],
+            "resourceClaims": [{"name": claim, "resourceClaimTemplateName": "ml-v1"} for claim in claims],
+            "nodeSelector": {"kubernetes.io/hostname": "node-a"},
+        }
+        metadata = {"name": name, "namespace": namespace}
+        two_nodes.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+    kubectl("wait", "--for=condition=Ready", "pods", "--all", "--timeout=120s", timeout=130)
+
+    def read(pod, path):
+        return kubectl("exec", pod, "--", "/test", "open", path).strip()
+
+    shares = [
+        (claim["metadata"]["ownerReferences"][0]["name"], result["device"], result["shareID"])
+        for claim in json.loads(kubectl("get", "resourceclaims", "-o", "json"))["items"]
+        for result in claim["status"]["allocation"]["devices"]["results"]
+    ]
+    (device,) = {device for _, device, _ in shares}
+    for pod, _, share in shares:
+        assert read(pod, f"/dev/{device}") == 'Dc"' + r"\x00" * 8 + '"'
+        assert read(pod, f"/run/fpga/{share}/bitstream") == r'"ml-v1\n"'
+    for pod, path in (("plain", f"/dev/{device}"), ("one", f"/run/fpga/{max(shares)[2]}/bitstream")):
+        with pytest.raises(ClusterError, match="no such file"):
+            read(pod, path)
+    node = two_nodes.node("node-a")
+    folder = node.plugins / "fpga.sharingaffinity.dev/hardware" / f"{device}.shares"
+    assert len(list(folder.iterdir())) == len(list(node.cdi.glob("fpga.*"))) == 3
+    kubectl("delete", "pods", "--all", timeout=120)
+    wait_for("nothing to remain", lambda: not folder.exists() and not list(node.cdi.glob("fpga.*")))
 
 
 def test_a_setting_changes_and_returns_while_another_team_waits(

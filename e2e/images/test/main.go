@@ -19,6 +19,7 @@ const usage = `usage: test pause            wait for SIGTERM, reaping children
        test env [NAME...]    print the environment, or these variables, sorted, as NAME=value
        test dial HOST:PORT   open a TCP connection within 5 seconds and say so
        test links            print the names of the network interfaces
+       test open FILE        print the type of FILE and its first 8 bytes
        test exit CODE        end with CODE`
 
 func main() {
@@ -51,6 +52,8 @@ func main() {
 		for _, link := range links {
 			fmt.Println(link.Name)
 		}
+	case command == "open" && len(arguments) == 2:
+		printStart(arguments[1])
 	case command == "exit" && len(arguments) == 2:
 		code, err := strconv.Atoi(arguments[1])
 		if err != nil {
@@ -94,6 +97,24 @@ func printEnvironment(wanted []string) {
 			fmt.Println(line)
 		}
 	}
+}
+
+// printStart prints the type of a file, "Dc" for a character device, and its first bytes in quotes.
+func printStart(path string) {
+	file, err := os.Open(path)
+	if err != nil {
+		fail(err.Error())
+	}
+	info, err := file.Stat()
+	if err != nil {
+		fail(err.Error())
+	}
+	start := make([]byte, 8)
+	length, err := file.Read(start)
+	if err != nil {
+		fail(err.Error())
+	}
+	fmt.Printf("%s%q\n", strings.Trim(info.Mode().Type().String(), "-"), start[:length])
 }
 
 func contains(names []string, name string) bool {
