@@ -30,6 +30,7 @@ MODULES = (
     *(f"sharing_affinity.{name}" for name in ("allocator", "api", "engine", "kubeconfig", "nodes")),
     *(f"affinity_driver.{name}" for name in ("errors", "json_types", "kube", "profiles", "state.prepared")),
     *(f"affinity_driver.profiles.{name}" for name in ("base", "config")),
+    "affinity_driver.testing",
 )
 #: Names of other modules that the manual uses.
 DOCUMENTED = (

@@ -10,7 +10,7 @@ def main() -> int:
     except ModuleNotFoundError as error:
         if (error.name or "").partition(".")[0] in ("affinity_driver", "sharing_affinity", "kubernetes_cel"):
             raise
-        install = "pip install '.[driver]' in a clone"
+        install = "pip install '.[driver]' in a clone, or pipx install --force '.[driver]'"
         print(f"affinity-driver: needs package {error.name}; run {install}", file=sys.stderr)
         return 2
     return cli.main()

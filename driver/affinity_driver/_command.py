@@ -1,14 +1,16 @@
 """The flags and the error output that the current and the deprecated commands share."""
 
 import argparse
+import contextlib
 import os
 import sys
 from pathlib import Path
 
 from .profiles import PROFILES, ProfileError, find
+from .profiles.definition import driver_name
 
 
-def add_driver(command: argparse.ArgumentParser) -> None:
+def add_profile(command: argparse.ArgumentParser) -> None:
     add, profiles = command.add_argument, ", ".join(sorted(PROFILES))
     add(
         "--profile",
@@ -17,7 +19,11 @@ def add_driver(command: argparse.ArgumentParser) -> None:
         help=f"{profiles}, a Python file, or a module (default: $DRIVER_PROFILE, nic)",
     )
     add("--driver-name", metavar="NAME", help="name of the DRA driver (default: the profile's default)")
-    add(
+
+
+def add_driver(command: argparse.ArgumentParser) -> None:
+    add_profile(command)
+    command.add_argument(
         "--kubelet-root-dir",
         type=Path,
         default=Path("/var/lib/kubelet"),
@@ -27,7 +33,8 @@ def add_driver(command: argparse.ArgumentParser) -> None:
 
 def _profile(text: str) -> str:
     try:
-        find(text)
+        with contextlib.redirect_stdout(sys.stderr):  # other programs read the output of commands
+            find(text)
     except ProfileError as error:
         raise argparse.ArgumentTypeError(str(error)) from error
     return text
@@ -35,7 +42,7 @@ def _profile(text: str) -> str:
 
 def directory(arguments: argparse.Namespace) -> Path:
     """The driver's folder; its name is the driver's name."""
-    name = arguments.driver_name or find(arguments.profile).driver
+    name = driver_name(find(arguments.profile), arguments.driver_name)
     return Path(arguments.kubelet_root_dir) / "plugins" / name
 
 

@@ -10,6 +10,7 @@ import os
 import queue
 import signal
 import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -24,7 +25,11 @@ from .hardware import MockDevices, boot_id
 from .kube import AccessError, KubeClient, Login
 from .kubeletplugin.sockets import SocketPathError
 from .logs import configure
-from .profiles import ProfileOptions, find
+from .profiles import ProfileError, ProfileOptions, find
+from .profiles.checked import CheckedProfile, MistakeError
+from .profiles.definition import create, driver_name
+from .publish.preview import EXAMPLE_NODE, preview
+from .publish.slices import Pool, problems
 
 GOOD, BAD_INPUT, NO_ACCESS = 0, 2, 3
 
@@ -41,10 +46,8 @@ def parser() -> argparse.ArgumentParser:
     run = commands.add_parser("run", help="publish this node's devices and serve the kubelet")
     _command.add_driver(run)
     _add_node(run)
+    _add_devices(run)
     add = run.add_argument
-    add("--devices", type=_positive, default=2, help="number of devices (default: %(default)s)")
-    add("--slots", type=_positive, help="claims that can share a device (default: the profile's default)")
-    add("--pkey", action="store_true", help="nic: add the InfiniBand pkey as an affinity key")
     add(
         "--program-seconds",
         type=float,
@@ -91,6 +94,14 @@ def parser() -> argparse.ArgumentParser:
         "-o", "--output", choices=["table", "json"], default="table", help="output format (default: table)"
     )
     examine.set_defaults(function=_doctor)
+
+    slices = commands.add_parser("slices", help="print a profile's slices and class, for lint and simulate")
+    _command.add_profile(slices)
+    _add_devices(slices)
+    add = slices.add_argument
+    add("--device-class", metavar="NAME", help="name of the DeviceClass (default: the driver's name)")
+    add("--node-name", help="a Node of your own files (default: also print an example Node)")
+    slices.set_defaults(function=_slices)
     return top
 
 
@@ -100,6 +111,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         code = arguments.function(arguments)
         sys.stdout.flush()
+    except ProfileError as error:
+        return _command.fail(error, BAD_INPUT)
     except BrokenPipeError:  # the reader (head, less) has closed the pipe
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     return code
@@ -120,6 +133,13 @@ def _add_node(command: argparse.ArgumentParser) -> None:
         default=Path("/var/run/cdi"),
         help="the runtime's CDI directory (default: %(default)s)",
     )
+
+
+def _add_devices(command: argparse.ArgumentParser) -> None:
+    add = command.add_argument
+    add("--devices", type=_positive, default=2, help="number of devices (default: %(default)s)")
+    add("--slots", type=_positive, help="claims that can share a device (default: the profile's default)")
+    add("--pkey", action="store_true", help="nic: add the InfiniBand pkey as an affinity key")
 
 
 def _positive(text: str) -> int:
@@ -196,6 +216,30 @@ def _doctor(arguments: argparse.Namespace) -> int:
         directory, arguments.cdi_dir.absolute(), kind_class, arguments.node_name, lambda: _api(arguments)
     )
     return doctor.show(list(findings), arguments.output)
+
+
+def _slices(arguments: argparse.Namespace) -> int:
+    configure("console", "critical")  # mistakes are printed below
+    kind = find(arguments.profile)
+    options = ProfileOptions(arguments.devices, arguments.slots, arguments.pkey)
+    driver, node = driver_name(kind, arguments.driver_name), arguments.node_name or EXAMPLE_NODE
+    mistakes: list[str] = []
+    try:
+        # What the profile prints must not become a part of the YAML.
+        with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(sys.stderr):
+            created = create(kind, options, MockDevices(Path(folder), ""))
+            profile = CheckedProfile(created, lambda _, text: mistakes.append(text))
+            pool = Pool(driver, node, "", tuple(profile.devices()), tuple(profile.extractors()))
+    except MistakeError as error:
+        return _command.fail(error, BAD_INPUT)
+    except (OSError, RuntimeError) as error:
+        return _command.fail(f"cannot create {kind.__name__} on this machine: {error}", NO_ACCESS)
+    if found := mistakes or problems(pool):
+        return _command.fail("; ".join(dict.fromkeys(found)), BAD_INPUT)
+    if not pool.devices:
+        print("warning: the profile finds no devices on this machine", file=sys.stderr)
+    print(preview(pool, arguments.device_class or driver, with_node=not arguments.node_name), end="")
+    return GOOD
 
 
 def _api(arguments: argparse.Namespace) -> KubeClient:

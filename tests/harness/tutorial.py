@@ -1,21 +1,47 @@
-"""The files of docs/python-driver.md, as a reader has them."""
+"""docs/python-driver.md, and its project outside of the checkout."""
 
+import os
 import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
-TEXT = (Path(__file__).parents[2] / "docs/python-driver.md").read_text()
-FILES = dict(re.findall(r"<!-- file: (\S+) -->\n```\w+\n(.*?)```", TEXT, re.DOTALL))
+from e2e.product import ROOT
+from harness.transcripts import Command, Script, difference, steps
+
+PROJECT = ROOT / "examples/crypto-driver"
+TEXT = (ROOT / "docs/python-driver.md").read_text()
+#: pip uses no network, and builds with the locked hatchling. It reads "0" as "no isolation".
+OFFLINE = {
+    "PIP_CONFIG_FILE": os.devnull,
+    "PIP_NO_INDEX": "1",
+    "PIP_NO_BUILD_ISOLATION": "0",
+    "PIP_COMPILE": "0",
+}
 
 
-def for_real_hardware(folder):
-    """`crypto.py` after the last step. Creates two healthy accelerators in ``folder``."""
-    for name in ("crypto0", "crypto1"):
-        (folder / name).mkdir(parents=True)
-        (folder / name / "key_ring").touch()
-        (folder / name / "error").touch()
-    step = dict(re.findall(r"<!-- hardware: (\S+) -->\n```python\n(.*?)```", TEXT, re.DOTALL))
-    source = FILES["crypto.py"]
-    simulated = source[source.index("    def configure") : source.index("    def environment")]
-    imports = step["imports"].replace("/sys/class/crypto-accel", str(folder))
-    methods = step["methods"].removeprefix("class CryptoProfile(Profile):\n")
-    return source.replace(simulated, methods).replace("\nV1, KIND", f"{imports}\nV1, KIND")
+def copy(folder: Path) -> Path:
+    return shutil.copytree(PROJECT, folder / PROJECT.name, ignore=shutil.ignore_patterns(".*", "wheels"))
+
+
+def commands(start: str, end: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield the scripts from one heading up to another, each with the output that the page shows."""
+    _, part, _ = re.split(rf"(?m)^## (?:{start}|{end})$", TEXT)
+    for step in steps(part):
+        match step:
+            case Script(text):
+                yield text, ()
+            case Command(argv, expected):
+                yield shlex.join(argv), expected
+
+
+def run(folder: Path, environment: dict[str, str], script: str, expected: tuple[str, ...] = ()) -> str:
+    done = subprocess.run(
+        ["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=400
+    )
+    print(f"$ {script}\n{done.stdout}{done.stderr}")
+    assert done.returncode == 0, f"exit code {done.returncode} of {script}"
+    assert not (missing := difference(expected, done.stdout)), f"{script} does not print: {missing}"
+    return done.stdout

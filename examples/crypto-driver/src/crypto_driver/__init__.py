@@ -1,0 +1,1 @@
+"""A DRA driver for crypto accelerators."""

@@ -1,0 +1,116 @@
+"""The project of docs/python-driver.md on real kubelets, with its kustomization and the page's commands."""
+
+import json
+import os
+import re
+import shutil
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from harness import sizes, tutorial
+from harness.operator import STEADY_LEASE
+from harness.reader import Reader
+
+from e2e import images, versions
+from e2e.images import archives, bytecode
+from e2e.installation import AsPods
+from e2e.oci import Layer, write_archive
+from e2e.product import ROOT
+
+pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
+DRIVER = "crypto.example.com"
+
+
+def on_page(pattern):
+    (found,) = re.findall(pattern, tutorial.TEXT)
+    return found
+
+
+def build_image(project, root):
+    """Follow the Dockerfile without Docker: pip runs on this host, and installs into a layer.
+
+    Python and the locked dependencies are layers of the driver's image, in place of FROM and of downloads.
+    """
+    (base, dependencies, _), config = archives._contents(archives.DRIVER, ROOT, versions.go_architecture())
+    pip = {"PATH": f"{Path(sys.executable).parent}:{os.defpath}", "PIP_NO_DEPS": "1", **tutorial.OFFLINE}
+    tutorial.run(project, pip, on_page(r"pip wheel .*"))
+    (root / "project").mkdir(parents=True)
+    for word, rest in re.findall(r"(?m)^(\w+) (.*)", (project / "Dockerfile").read_text()):
+        match word:
+            case "COPY":
+                source, target = rest.split()
+                copy = shutil.copytree if (project / source).is_dir() else shutil.copy
+                copy(project / source, f"{root}{target}")
+            case "RUN":
+                tutorial.run(root, {**pip, "PIP_TARGET": "app"}, rest.replace(" /", " ./"))
+            case "ENV":
+                name, value = rest.split("=")
+                config = replace(config, environment={**config.environment, name: value})
+            case "ENTRYPOINT":
+                config = replace(config, entrypoint=json.loads(rest))
+            case _:
+                assert word in ("ARG", "FROM")
+    layer = Layer()
+    layer.tree(root / "app", archives.APPLICATION)
+    bytecode.add(layer, archives._python_of(base))
+    for script in (root / "app/bin").iterdir():
+        layer.file(f"usr/local/bin/{script.name}", b"#!/usr/bin/python3\n" + script.read_bytes(), 0o755)
+    archive = root / "image.tar"
+    write_archive(archive, [on_page(r"docker build -t (\S+)")], [base, dependencies, layer.content()], config)
+    return archive
+
+
+@pytest.fixture
+def follow(two_nodes, namespace, tmp_path, verify):
+    """Runs the page's commands between two headings, on a cluster with the operator and the image."""
+    installed = AsPods(two_nodes, two_nodes.nodes()[0])
+    reader = Reader(two_nodes, namespace, tmp_path)
+    project = tutorial.copy(tmp_path)
+    archive = build_image(project, tmp_path / "image")
+    two_nodes.load(archive)
+    archive.unlink()
+    # The nodes cannot pull busybox. The driver's image has the same programs.
+    pods = project / "try.yaml"
+    pods.write_text(re.sub(r"busybox\S*", images.DRIVER, pods.read_text()))
+
+    def follow(start, end):
+        for script, expected in tutorial.commands(start, end):
+            if script.startswith("kubectl get"):
+                reader.check(script, expected)  # waits for the output; `verify` gets no second chance
+            elif verify or not script.startswith("sharing-affinity verify"):
+                tutorial.run(project, reader.environment, script, expected)
+
+    try:
+        installed.operators(*STEADY_LEASE, "--fence-settle=1", on_page(r"--self-tainting-drivers=[\w.]+"))
+        yield follow
+    finally:
+        for script, _ in tutorial.commands("Remove the driver", "Use real hardware"):
+            tutorial.run(project, reader.environment, script.replace("delete", "delete --ignore-not-found"))
+        installed.stop()
+
+
+# `verify` takes half a minute, and test_verify.py runs it with another profile.
+@pytest.mark.parametrize("verify", sizes.first(1, [False, True]))
+def test_the_driver_is_deployed_used_and_removed(two_nodes, namespace, follow):
+    def sessions():
+        return [path for node in two_nodes.nodes() for path in node.plugins.glob(f"{DRIVER}/*/sessions/*")]
+
+    def in_pod(pod, *command):
+        return two_nodes.kubectl("exec", "-n", namespace, pod["metadata"]["name"], "--", *command).strip()
+
+    follow("Deploy the driver", "Remove the driver")
+    devices = {"red": set(), "blue": set()}
+    for pod in two_nodes.request("GET", f"/api/v1/namespaces/{namespace}/pods")["items"]:
+        device = in_pod(pod, "printenv", "CRYPTO_DEVICE")
+        assert len(in_pod(pod, "od", "-An", "-tx1", "-N4", f"/dev/{device}").split()) == 4
+        devices[pod["metadata"]["labels"]["app"]].add((pod["spec"]["nodeName"], device))
+    assert len(devices["red"]) == len({node for node, _ in devices["red"]})
+    assert devices["red"].isdisjoint(devices["blue"])
+    assert sorted(len(list(session.iterdir())) for session in sessions()) == [1, 4, 4, 4]
+
+    follow("Remove the driver", "Use real hardware")
+    assert sessions() == []
+    assert [path for node in two_nodes.nodes() for path in node.cdi.glob(f"{DRIVER}*")] == []
+    assert DRIVER not in two_nodes.kubectl("get", "resourceslices,sharingaffinityslices,deviceclasses")
