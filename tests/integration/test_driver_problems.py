@@ -17,7 +17,9 @@ from harness.nic import (
     nic_claim,
     pool_objects,
     publish_again,
+    published_taints,
     running,
+    unhealthy,
 )
 
 from affinity_driver.publish.publisher import CALM_RENEWALS, CALM_SECONDS
@@ -181,3 +183,44 @@ class TestSweep:
         finally:
             control_plane.start("apiserver")
         assert len(nic.driver.state.snapshot().claims) == 1
+
+
+RADIO = """\
+from dataclasses import replace
+
+from affinity_driver.profiles.nic import NicProfile
+
+
+class RadioProfile(NicProfile):
+    def devices(self):
+        first, second = super().devices()
+        untyped = replace(first, name="eth4", attributes={"band": "uhf"})
+        return [first, second, replace(first, name="eth3"), untyped]
+
+    def report(self, share):
+        return {"networkData": {"ips": ["none"]}}
+
+    def fault(self, device):
+        return {"eth1": "overheated", "eth3": "", "eth4": ""}[device]
+
+    def prepare_share(self, share, name):
+        return []
+"""
+
+
+def test_mistakes_of_a_profile_hide_no_fault_and_stop_no_other_device(control_plane, namespace, root):
+    node, kubeconfig = set_up(control_plane)
+    (root / "radio.py").write_text(RADIO)
+    with running(driver_options(root, node, profile=str(root / "radio.py")), kubeconfig) as made:
+        devices = wait_for("the slice", lambda: published_taints(control_plane, node))
+        faulty = {device: unhealthy(control_plane, node, device) for device in devices}
+        assert faulty == {"eth1": True, "eth2": True, "eth3": False}
+        claim = nic_claim(control_plane, namespace, node, "A", "eth3")
+        assert made.kubelet.prepare(claim)[claim["metadata"]["uid"]].error == ""
+        wait_for("three events", lambda: len(messages(control_plane, node, "ProfileFailed")) == 3)
+        device, fault, report = sorted(messages(control_plane, node, "ProfileFailed"))
+        assert "left out: device 'eth4': attributes and taints must be dicts" in device
+        assert fault == "RadioProfile.fault() for device eth2 raised KeyError at radio.py:16"
+        assert "refuses what report()" in report
+        assert "derive from ShareProfile" in node_event(control_plane, node, "ProfileMethodUnused")
+    control_plane.request("DELETE", f"/api/v1/nodes/{node}")
