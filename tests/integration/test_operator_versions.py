@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+from harness import objects as o
 from harness import quotas
 from harness.operator import (
     FINALIZER,
@@ -32,6 +35,14 @@ def old_site(control_plane_1_36: Cluster, namespace: str) -> Iterator[Site]:
     made = Site(control_plane_1_36, namespace)
     yield made
     made.close()
+
+
+def test_preflight_needs_no_taint_rules_for_a_self_tainting_driver(old_site: Site, tmp_path: Path) -> None:
+    old_site.publish(old_site.node("n1"))
+    file = tmp_path / "driver.json"
+    file.write_text(json.dumps(o.affinity_driver([], old_site.driver, lockLimits={"default": 1})))
+    done = command(old_site.cluster.kubeconfig, "preflight", "-f", str(file))
+    assert (done.returncode, "DeviceTaintRules" in done.stdout) == (0, False), done
 
 
 def test_allocated_shared_and_released_on_1_36(control_plane_1_36: Cluster, old_site: Site) -> None:
