@@ -29,6 +29,24 @@ def test_the_largest_bounds_are_within_the_cost_limits_of_the_schema(site):
     )
 
 
+def about_bounds(site, *words):
+    found = json.loads(command(site.cluster.kubeconfig, *words, "-o", "json").stdout)["findings"]
+    return [(one["verdict"], one["found"].rpartition("; ")[2]) for one in found if one["check"] == "bounds"]
+
+
+def test_doctor_finds_a_misspelt_key(site):
+    site.publish(site.node("n1"))
+    site.declare(acceptedValues={"subnet": ["a"], "subnett": ["a"]}, lockLimits={"default": 1})
+    assert about_bounds(site, "doctor", "--driver", site.driver) == [("wrong", 'did you mean "subnet"?')]
+
+
+def test_preflight_finds_a_misspelt_namespace(site, tmp_path):
+    limits = {"namespaces": {"default": 1, "kube-sytsem": 8}}
+    file = tmp_path / "driver.json"
+    file.write_text(json.dumps(o.affinity_driver([SUBNET], site.driver, lockLimits=limits)))
+    assert about_bounds(site, "preflight", "-f", str(file)) == [("unknown", 'did you mean "kube-system"?')]
+
+
 def test_the_bounds_of_an_adopted_driver_change_under_running_pods(operator, site, tmp_path):
     stored, file = f"{DRIVERS}/{site.driver}", tmp_path / "driver.json"
 

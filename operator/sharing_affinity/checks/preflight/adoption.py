@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sharing_affinity.api import DeviceClass, parse_class, parse_pod
+from sharing_affinity.api.bounds import LOCK_LIMITS
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.extended_resources import is_own
@@ -76,8 +77,8 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
         )
         return conversion or [unchanged]
     live = await snapshot.read(client, _KINDS)
-    if conversion:
-        with suppress(ApiError):  # `conversion` says so
+    if conversion or any(LOCK_LIMITS in (raw.get("spec") or ()) for raw in proposal.objects):
+        with suppress(ApiError):  # `conversion` says so, and limits only lose a hint
             live += await snapshot.read(client, [kinds.NAMESPACES])
     if any("schedulingGroup" in raw["spec"] for raw in live if raw["kind"] == "Pod"):
         live += await snapshot.read(client, [kinds.POD_GROUPS])
@@ -137,6 +138,9 @@ def findings(
         outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
         of_bounds, beyond_limits = bounds.check(engine, claims, proposal.drivers, controllers)
         yield from of_bounds
+        existing = {raw["metadata"]["name"] for raw in objects.values() if raw["kind"] == "Namespace"}
+        for driver in sorted(inventory.drivers.keys() & proposal.drivers) if existing else ():
+            yield from bounds.absent_namespaces(inventory.drivers[driver], existing)
         outlook = _both(outlook, beyond_limits)
     if before:
         # The operator writes its own templates again when their class changes.

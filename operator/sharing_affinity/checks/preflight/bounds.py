@@ -5,11 +5,13 @@ A value that is not accepted needs no check of its own: the replay of an adoptio
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 
-from sharing_affinity.api import Claim
+from sharing_affinity.api import AffinityDriver, Claim
+from sharing_affinity.api.keys import some
 from sharing_affinity.checks import bounds
 from sharing_affinity.checks.verdicts import UNKNOWN, Finding
+from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption import lock_limits
 from sharing_affinity.engine.adoption.replay import Outlook
@@ -35,3 +37,13 @@ def check(
         )
         found.append(Finding(bounds.CHECK, UNKNOWN, text, "raise its limit, if its pods have to run apart"))
     return found, Outlook(tuple(effects))
+
+
+def absent_namespaces(declared: AffinityDriver, existing: Collection[str]) -> Iterator[Finding]:
+    """Find the exceptions that are misspelt, or whose namespace is yet to be created."""
+    if declared.lock_limits and (absent := sorted(declared.lock_limits.namespaces.keys() - existing)):
+        text = (
+            f"driver {declared.meta.name} has a lock limit for namespace {some(absent)}, which does not "
+            f"exist{suggestion(absent[0], sorted(existing))}"
+        )
+        yield Finding(bounds.CHECK, UNKNOWN, text, "correct the name, or create the namespace")
