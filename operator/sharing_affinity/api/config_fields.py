@@ -124,6 +124,11 @@ def _config(extractor: Extractor, config_type: Mapping[str, str]) -> str:
     return f"a config{of_kind}{f' (apiVersion {version})' if version else group}"
 
 
+def mismatch(extractor: Extractor, config: Mapping[str, Any]) -> str:
+    """Name the reason why an extractor does not read a config."""
+    return "API group in apiVersion" if extractor.kind in (ANY, config.get("kind")) else "kind"
+
+
 def misspellings(config: Mapping[str, Any], expression: str, others: Iterable[str]) -> Iterator[str]:
     """Name the fields that resemble an absent field of ``expression``, and that no expression reads."""
     read = (field.path for text in (expression, *others) for field in _meant_for([config], text))

@@ -4,6 +4,7 @@ import pytest
 from harness import extended as x
 from harness import objects as o
 from harness.apps import workload
+from harness.bounds import bounded
 from harness.node_groups import machine, node_group
 
 from sharing_affinity.api import parse_class
@@ -77,6 +78,16 @@ def test_a_node_group_plans_nodes_for_converted_pods(cli):
 def test_a_pod_that_is_not_converted_is_told_the_remedy(cli, objects):
     (found,) = cli.answer("simulate", "-f", cli.file(*SETTING, *objects))["pods"]
     assert "turn on its conversion (docs/extended-resources.md) and recreate the pod" in found["message"]
+    assert "=keep on the pod or its namespace prevents the conversion" in found["message"]
+
+
+@pytest.mark.parametrize(("subnet", "says"), [("d", "an accepted value"), (None, 'field "subnetID"')])
+def test_a_wrong_setting_of_a_converted_pod_is_traced_to_its_class(cli, subnet, says):
+    wrong = device_class("d")
+    wrong["spec"]["config"][0]["opaque"]["parameters"] = o.nic(subnet)
+    file = cli.file(*SETTING, wrong, bounded(accepted="abc"), pod("p", "d"))
+    (found,) = cli.answer("simulate", "-f", file)["pods"]
+    assert f"ask an administrator to configure DeviceClass net-d with {says}" in found["message"]
 
 
 def test_a_mistake_in_a_template_has_its_path(cli):

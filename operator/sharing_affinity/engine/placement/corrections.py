@@ -15,9 +15,11 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import capacity
 from sharing_affinity.api import Device, Quantity, config_fields
-from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction
+from sharing_affinity.api.extended_resources import shape_of
+from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Finding
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.slices import Capacity
+from sharing_affinity.engine.placement.headroom import limit_on
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
@@ -27,6 +29,7 @@ from sharing_affinity.extraction import Extracted, RequestKeys, SliceError, Unsa
 _RECREATE: Final = "recreate the claim or its template with"
 _OF_KEYS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.FAILED_EXTRACTOR)
 _OF_REQUESTS: Final = frozenset({*CORRECTABLE, *_OF_KEYS, Cause.NO_CAPACITY})
+_OF_BOUNDS: Final = (Cause.NOT_ACCEPTED, Cause.LOCK_LIMIT)
 _OPEN: Final = (Cause.NO_CAPACITY, Cause.TOGETHER)
 _RECENT: Final = 4
 """A device is compared with this many earlier ones, to skip equal offers."""
@@ -40,18 +43,22 @@ def corrected(state: ClusterState, reader: ClaimReader, key: PodKey, decision: D
         return decision
     devices = [device for node in decision.diagnosis.nodes for device in node.devices]
     causes = {decision.finding.cause} if decision.finding else {device.reason.cause for device in devices}
-    if causes.isdisjoint(_OF_REQUESTS):
+    if causes.isdisjoint(_OF_REQUESTS) and causes.isdisjoint(_OF_BOUNDS):
         return decision
     with suppress(NotReady, TooManySignatures):
         if isinstance(claims := reader.open(key), PodClaims):
-            found, claim, requests = [], decision.claim, list(reader.claim_keys(claims))
+            found = [] if causes.isdisjoint(_OF_BOUNDS) else list(_of_bounds(state, reader, claims, causes))
+            if causes.isdisjoint(_OF_REQUESTS):
+                return replace(decision, corrections=tuple(found)) if found else decision
+            claim, requests = decision.claim, list(reader.claim_keys(claims))
             for way in claims.holding():
                 name, subject = claims.ours[way.claim].meta.name, _subject(claims, way)
                 own = [keys for keys in requests if (keys.claim, keys.request) == (name, way.name)]
                 has_keys = any(isinstance(keys.extraction, Extracted) for keys in own)
                 for keys in () if has_keys and causes.isdisjoint(_OF_KEYS) else own:
                     if lack := _lack(keys):
-                        found.append(Correction(f"for {subject}, {_RECREATE} {lack.text}"))
+                        change = _in_class(claims, way) or _RECREATE
+                        found.append(Correction(f"for {subject}, {change} {lack.text}"))
                         claim = name if lack.misspelt and decision.finding else claim
                 if has_keys or not causes.issubset(_OF_KEYS):
                     found += _of_amounts(subject, list(_offers(state, reader, claims, way, devices)))
@@ -63,6 +70,38 @@ def _subject(claims: PodClaims, way: Alternative) -> str:
     named = [entry.claim for entry in claims.pod.claims]
     index = named.index(claims.ours[way.claim].meta.name)
     return f"request {way.name}" + (f" of spec.resourceClaims[{index}]" if named[1:] else "")
+
+
+def _in_class(claims: PodClaims, way: Alternative) -> str:
+    """The remedy for a claim that stands for an extended resource: only its DeviceClass has configs."""
+    name = claims.ours[way.claim].meta.name
+    converted = any(entry.claim == name and shape_of(entry.template) for entry in claims.pod.claims)
+    return f"ask an administrator to configure DeviceClass {way.spec.device_class} with" if converted else ""
+
+
+# --- bounds -------------------------------------------------------------------------------------------------
+
+
+def _of_bounds(
+    state: ClusterState, reader: ClaimReader, claims: PodClaims, causes: set[Cause]
+) -> Iterator[Correction]:
+    for way in claims.holding():
+        if Cause.LOCK_LIMIT in causes and way.spec.count > 1:
+            yield from _above_limit(state, claims, way)
+        change = _in_class(claims, way)
+        if change and any(isinstance(keys, Finding) for _, _, keys in reader.keyed(claims, way)):
+            yield Correction(f"for {_subject(claims, way)}, {change} an accepted value")
+
+
+def _above_limit(state: ClusterState, claims: PodClaims, way: Alternative) -> Iterator[Correction]:
+    """Find a request that would exceed the lock limit even if its namespace used no device."""
+    namespace, count = claims.pod.meta.namespace, way.spec.count
+    limits = [limit_on(state, namespace, *pools) for matches in way.matches for pools in matches.sets]
+    if len(set(limits)) == 1 and limits[0] and limits[0] < count:
+        yield Correction(
+            f"{_subject(claims, way)} asks for {count} devices, which is more than the whole lock limit: "
+            f"ask for at most {limits[0]}"
+        )
 
 
 # --- fields -------------------------------------------------------------------------------------------------
@@ -93,7 +132,9 @@ def _lack(keys: RequestKeys) -> _Lack | None:
     ]
     fields = ", and ".join(config_fields.wanted(extractor, configs) for extractor in extractors)
     hint = f": {' '.join(dict.fromkeys(hints))}" if hints else ""
-    if not in_scope and keys.configs:
+    if configs and not any(extractor.reads(config) for extractor in keys.extractors for config in configs):
+        hint = f": its config has another {config_fields.mismatch(extractors[0], configs[-1])}"
+    elif not in_scope and keys.configs:
         hint = ": its configs are for other drivers or requests"
     return _Lack(f"{fields} for driver {keys.driver}{hint}", bool(hints))
 

@@ -6,6 +6,7 @@ import re
 
 import pytest
 from harness import objects as o
+from harness.bounds import bounded
 from harness.worlds import World
 
 from sharing_affinity.engine import Reason
@@ -38,6 +39,24 @@ def with_policy(**policy):
 )
 def test_a_missing_value_names_driver_kind_and_field(configs):
     assert WHERE in reading(GUARDED).refuse("pod", configs=configs).message
+
+
+@pytest.mark.parametrize(
+    ("wrong", "says"), [({"kind": "NicConfig"}, "kind"), ({"apiVersion": "v1"}, "API group in apiVersion")]
+)
+def test_a_config_that_no_extractor_reads_is_pointed_out(wrong, says):
+    w = reading(GUARDED)
+    message = w.refuse("pod", configs=[o.config(o.nic("A", **wrong))]).message
+    assert message.endswith(f"its config has another {says}.")
+    assert "another" not in w.refuse("no-field", configs=[o.config(o.nic())]).message
+
+
+def test_a_request_above_the_whole_lock_limit_is_told_the_count_that_fits():
+    w = World(o.device_class(), *o.equipped("node-a", "eth1", "eth2", "eth3", "eth4"), bounded(2))
+    message = w.refuse("pod", "A", requests=[o.request(count=3)]).message
+    assert "asks for 3 devices, which is more than the whole lock limit: ask for at most 2" in message
+    w.place("corrected", "A", requests=[o.request(count=2)])
+    assert w.refuse("next", "B", requests=[o.request(count=2)]).corrections == ()
 
 
 @pytest.mark.parametrize("typo", ["subnt", "SUBNETID", "subnet_id"])
