@@ -130,6 +130,16 @@ def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
             assert theirs() == before
 
 
+def test_explain_names_the_pods_that_predate_a_corrected_template(site):
+    alice = Tenant(site, "edit")
+    alice.template("nic", site.claim_spec("bleu"))
+    site.pod("db-0", resourceClaims=[{"name": "c0", "resourceClaimTemplateName": "nic"}])
+    eventually("its claim", lambda: site.get_pod("db-0")["status"].get("resourceClaimStatuses"))
+    for subnet, changed in (("bleu", False), ("blue", True)):
+        alice.template("nic", site.claim_spec(subnet))
+        assert ("delete or recreate pod db-0" in alice.explain("pod", "db-0").stderr) is changed
+
+
 def test_with_view_the_answer_comes_from_pod_claims_and_events(kubeconfig, site):
     site.publish(node := site.node("n1"), ["eth1"])
     alice = Tenant(site, "view")

@@ -134,10 +134,13 @@ def run(args: argparse.Namespace) -> int:
         raise CommandError(f"cannot find a {target.kind} by name in all namespaces; use -n NAMESPACE")
     target = target._replace(namespace=target.namespace or args.namespace or "")
     unseen: list[JSON] = []
+    notes: list[str] = []
     if args.filename:
         question, simulation = _of_files(target, args)
     else:
-        question, simulation, unseen = _access.ask(args, lambda client: _of_cluster(client, target, args))
+        question, simulation, unseen, notes = _access.ask(
+            args, lambda client: _of_cluster(client, target, args)
+        )
         if (args.lock_preemption or args.repack) and partial_view.can_decide(simulation.unseen):
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
     if question.workload or question.selector:
@@ -145,6 +148,8 @@ def run(args: argparse.Namespace) -> int:
     else:
         explain = _explain_pod if question.pod else _explain_pending
         answers, is_whole = explain(simulation, question, unseen, args.output), True
+    for note in notes:
+        print(f"note: {note}", file=sys.stderr)
     _access.warn(entry for entry in unseen if entry["means"] != _REPORTED)
     if any("reported" in answer for answer in answers):
         print(f"note: you may not read the whole cluster, so {_REPORTED}", file=sys.stderr)
@@ -246,7 +251,7 @@ def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simu
 
 async def _of_cluster(
     client: Client, target: Target, args: argparse.Namespace
-) -> tuple[_Question, Simulation, list[JSON]]:
+) -> tuple[_Question, Simulation, list[JSON], list[str]]:
     """Read the cluster, and why the pods in question lack claims or do not start."""
     from sharing_affinity.api.controllers import Ref
     from sharing_affinity.cli import _access, _live
@@ -254,6 +259,7 @@ async def _of_cluster(
         claim_creation,
         failed_starts,
         partial_view,
+        replaced_templates,
         reported,
         workload_pods,
     )
@@ -278,7 +284,7 @@ async def _of_cluster(
     if not await failed_starts.read(client, simulation, pods):
         means = "the kubelet's error for a pod that never started is not known"
         unseen.append({"kind": claim_creation.EVENTS.kind, "namespace": None, "means": means})
-    return question, simulation, unseen
+    return question, simulation, unseen, await replaced_templates.notes(client, simulation, pods)
 
 
 def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[str]:
