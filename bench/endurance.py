@@ -7,7 +7,7 @@ comes twice. The node group has too few devices and never grows, so pods wait th
 
 Target: the resident memory at the end is at most 1.05 of that after ten minutes. Each is the median of a
 minute. A run of less than twenty minutes compares with its middle. Exit code 1 when the target is missed, or
-when the operator has stopped allocating.
+when the operator has stopped allocating. Pages of files are left out, since the kernel drops them at will.
 """
 
 from __future__ import annotations
@@ -58,6 +58,7 @@ def main(argv: Sequence[str]) -> int:
     )
     parser.add_argument("--minutes", type=int, default=60)
     parser.add_argument("--nodes", type=int, default=50)
+    parser.add_argument("--python", help="run the operator with this Python")
     parser.set_defaults(raised_limits=False)
     args = parser.parse_args(argv)
     if args.minutes < 2 or args.nodes < 10:
@@ -127,11 +128,12 @@ class Churn(Bench):
             await asyncio.sleep(began + second - time.monotonic())
             if operator.process.poll() is not None:
                 return [f"the operator has ended:\n{operator.log[-5000:]}"]
-            memory.append(mebibytes(operator))
+            memory.append(mebibytes(operator, "RssAnon"))
             finished.append(self.finished)
             if second % PROGRESS == 0 or second == self.args.minutes * 60:
                 cores = (sum(self.cpu(operator).values()) + time.process_time() - spent) / second
-                figures = {"MiB": memory[-1], "all cores": cores, "finished pods": self.finished}
+                figures = {"MiB": memory[-1], "with files": mebibytes(operator), "all cores": cores}
+                figures["finished pods"] = self.finished
                 for name, metric in COUNTERS.items():
                     figures[name] = await asyncio.to_thread(operator.metric, metric)
                 show(f"{second // 60} min", figures | {"errors": operator.said('"level": "error"')})

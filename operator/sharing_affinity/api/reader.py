@@ -26,6 +26,7 @@ _WORTH_IT: Final = 4096
 _SHORT: Final = 320
 """Maximum length of a shared string. Every name and label is shorter."""
 _NOTHING: Mapping[str, Any] = {}
+_CACHES: Final[list[Any]] = []
 
 
 class Reader:
@@ -222,7 +223,15 @@ def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None
             pass
         return read(part)
 
+    _CACHES.append(remembered)
     return reading
+
+
+def forget_parts(objects: int) -> None:
+    """Empty each cache of `once` that has more parts than there are ``objects`` to share them."""
+    for cache in _CACHES:
+        if cache.cache_info().currsize > objects:
+            cache.cache_clear()
 
 
 def _pick(value: Any, fields: Fields | None) -> Any:

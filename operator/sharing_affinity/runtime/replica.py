@@ -410,7 +410,7 @@ class Replica:
         finally:
             gc.freeze()
             gc.enable()
-        await memory.collect_garbage()
+        await memory.collect_garbage(lambda: sum(len(f.known) for f in self.feeds if f.kind.kind == "Pod"))
 
 
 def _explain(failed: asyncio.Future[None]) -> None:

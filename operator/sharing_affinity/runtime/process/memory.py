@@ -6,8 +6,11 @@ import asyncio
 import gc
 import os
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
+
+from sharing_affinity.api.reader import forget_parts
 
 _ROOT: Final = Path("/")
 _MOST: Final = 2 << 30
@@ -15,22 +18,30 @@ _MOST: Final = 2 << 30
 _LEAST: Final = 32 << 20
 LOOK: Final = 600.0
 GROWTH: Final = 1.04
-"""Seconds between two looks at the number of objects, and the growth after which all garbage is collected."""
+"""Seconds between two looks at the size of the process, and the growth after which all garbage is collected."""
 
 
-async def collect_garbage() -> None:
+async def collect_garbage(pods: Callable[[], int]) -> None:
     """Collect fully whenever the process has grown, until cancelled.
 
     The operator's own states have no reference cycles, but exceptions and libraries have. A full collection
-    stops all threads, so a process that does not grow gets none.
+    stops all threads, so a process that does not grow gets none. Pages count beside objects, because a closed
+    connection has few objects and large buffers.
     """
-    least = sys.getallocatedblocks()
+    least = _size()
     while True:
         await asyncio.sleep(LOOK)
-        if sys.getallocatedblocks() >= least * GROWTH:
+        forget_parts(pods())
+        if any(now > before * GROWTH for now, before in zip(_size(), least, strict=True)):
             gc.collect()
-            least = sys.getallocatedblocks()
-        least = min(least, sys.getallocatedblocks())
+            least = _size()
+        least = tuple(map(min, least, _size()))
+
+
+def _size() -> tuple[int, ...]:
+    """The objects of the process, and its resident pages that belong to no file."""
+    _, resident, of_files, *_ = map(int, (_read(_ROOT / "proc/self/statm") or "0 0 0").split())
+    return sys.getallocatedblocks(), resident - of_files
 
 
 def budget(root: Path = _ROOT) -> int:

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 from harness.background import in_background
 
+from sharing_affinity.api.reader import Reader, once
 from sharing_affinity.runtime.process import memory
 
 MIB = 1 << 20
@@ -56,14 +57,26 @@ def test_without_a_limit_physical_memory_counts(tmp_path: Path) -> None:
     assert 32 * MIB <= memory.budget(tmp_path) <= 512 * MIB
 
 
-async def test_old_garbage_is_collected_only_after_the_process_has_grown(monkeypatch):
-    blocks, collect = Mock(return_value=1000), Mock()
-    monkeypatch.setattr(memory, "sys", Mock(getallocatedblocks=blocks))
+@pytest.mark.parametrize("growing", ["objects", "pages"])
+async def test_old_garbage_is_collected_only_after_the_process_has_grown(monkeypatch, growing):
+    size, collect = {"objects": 1000, "pages": 1000}, Mock()
+    monkeypatch.setattr(memory, "sys", Mock(getallocatedblocks=lambda: size["objects"]))
+    monkeypatch.setattr(memory, "_read", lambda _: f"99999 {size['pages'] + 5000} 5000 1 0 9999 0")
     monkeypatch.setattr(memory, "gc", Mock(collect=collect))
     counts = []
-    async with in_background(memory.collect_garbage()):
+    async with in_background(memory.collect_garbage(int)):
         await asyncio.sleep(1)
-        for blocks.return_value in (1000, 1030, 1060, 1070, 500, 600):
+        for size[growing] in (1000, 1030, 1060, 1070, 500, 600):
             await asyncio.sleep(memory.LOOK)
             counts.append(collect.call_count)
     assert counts == [0, 0, 1, 1, 1, 2]
+
+
+@pytest.mark.parametrize(("pods", "kept"), [(2, False), (3, True)])
+async def test_parsed_parts_are_forgotten_when_they_outnumber_the_pods(pods, kept):
+    read = once(lambda part: [part.text("app")])
+    parts = [Reader({"app": app}, "", ("", "", "")) for app in "abc"]
+    first, *_ = map(read, parts)
+    async with in_background(memory.collect_garbage(lambda: pods)):
+        await asyncio.sleep(memory.LOOK + 1)
+    assert (read(parts[0]) is first) == kept
