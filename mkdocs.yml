@@ -72,6 +72,7 @@ nav:
       - Write extractors: cel.md
       - Driver contract: driver-contract.md
       - Write a driver in Python: python-driver.md
+      - Give containers a device: real-hardware.md
   - Reference:
       - Troubleshooting: troubleshooting.md
       - Credentials: credentials.md
