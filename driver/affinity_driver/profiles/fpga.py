@@ -55,16 +55,18 @@ class FpgaProfile(ShareProfile):
             shutil.rmtree(_shares(self.hardware, device))
 
     def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
-        node = DeviceNode(f"/dev/{share.device}", host_path="/dev/zero", read_only=share.admin)
+        node = DeviceNode("/dev/zero", read_only=share.admin)
+        # Real hardware needs only the node. A mount renames it, since host_path fails in a user namespace.
+        alias = Mount(f"/dev/{share.device}", node.path, read_only=False)
         if share.admin:
-            return [node]
+            return [node, alias]
         folder = _shares(self.hardware, share.device) / name
         folder.mkdir(parents=True, exist_ok=True)
         file, content = folder / "bitstream", f"{share.keys.get('bitstream', '')}\n".encode()
         if self.hardware.disk.read(file) != content:  # else a container may be reading it
             file.write_bytes(content)
         # One container can have several shares, so each needs a path of its own.
-        return [node, Mount(f"/run/fpga/{share.share_id or share.device}", folder)]
+        return [node, alias, Mount(f"/run/fpga/{share.share_id or share.device}", folder)]
 
     def unprepare_share(self, share: Share, name: str) -> None:
         with suppress(FileNotFoundError):

@@ -207,10 +207,12 @@ class TestFpga:
         for uid in "12":
             rig.prepare(fpga_claim(uid))
             (edit,) = edits(rig, uid)
+            # In a user namespace, runc looks for a device node's path on the host.
             assert edit["deviceNodes"] == [
-                {"path": "/dev/fpga0", "hostPath": "/dev/zero", "permissions": "rw"}
+                {"path": "/dev/zero", "hostPath": "/dev/zero", "permissions": "rw"}
             ]
-            (mount,) = edit["mounts"]
+            alias, mount = edit["mounts"]
+            assert (alias["containerPath"], alias["hostPath"]) == ("/dev/fpga0", "/dev/zero")
             assert (mount["containerPath"], mount["options"]) == (
                 f"/run/fpga/s{uid}",
                 ["bind", "ro", "nosuid"],
@@ -218,7 +220,7 @@ class TestFpga:
             assert Path(mount["hostPath"], "bitstream").read_text() == "a\n"
         rig.state.unprepare("2")
         assert not Path(mount["hostPath"]).exists()
-        assert usable(rig, "1") == 2
+        assert usable(rig, "1") == 3
         rig.state.unprepare("1")
         assert left(rig) == {"fpga0.json"}
 
@@ -238,7 +240,7 @@ class TestFpga:
         Rig.make(tmp_path, profile=FpgaWithoutShares).prepare(fpga_claim("1"))
         stored = (tmp_path / "plugin/checkpoint.json").read_bytes()
         new = Rig.make(tmp_path, profile="fpga")
-        assert usable(new, "1") == 2
+        assert usable(new, "1") == 3
         assert (tmp_path / "plugin/checkpoint.json").read_bytes() == stored
         assert Rig.make(tmp_path, profile=FpgaWithoutShares).state.unprepare("1")
         assert left(new.restart()) == {"fpga0.json"}
