@@ -23,27 +23,40 @@ def settings_of(
     """
     settings: JsonObject = {}
     parameters: Json = None
-    for config in sorted(configs, key=lambda config: config.source == FROM_CLAIM):
+    ordered = sorted(configs, key=lambda config: config.source == FROM_CLAIM)
+    for number, config in enumerate(ordered, 1):
         same_type = _type(parameters) == _type(config.parameters)
         parameters = _merged(parameters, config.parameters) if same_type else config.parameters
-        try:
-            settings = _merged(settings, profile.decode(parameters))
-        except ConfigError:
+        if not isinstance(decoded := _decode(profile, parameters), ConfigError):
+            settings = _merged(settings, decoded)
+        elif not isinstance(alone := _decode(profile, config.parameters), ConfigError):
             # A config that is valid alone has a field that excludes an earlier one.
-            parameters, settings = config.parameters, _alone(profile, config, request)
+            parameters, settings = config.parameters, alone
             profile.warn(
                 "SettingsReplaced",
                 f"the configs of the claim with UID {claim} are invalid together; earlier ones are ignored",
             )
+        elif isinstance(error := _decode(profile, _completed(parameters, ordered[number:])), ConfigError):
+            owner = "the claim" if config.source == FROM_CLAIM else "the DeviceClass"
+            place = f"config of {owner}" if str(error) == str(decoded) else "merged configs"
+            raise ConfigError(f"{place} for request {request}: {error}") from error
     return settings
 
 
-def _alone(profile: CheckedProfile, config: DeviceConfig, request: str) -> JsonObject:
+def _decode(profile: CheckedProfile, parameters: Json) -> JsonObject | ConfigError:
     try:
-        return profile.decode(config.parameters)
+        return profile.decode(parameters)
     except ConfigError as error:
-        owner = "the claim" if config.source == FROM_CLAIM else "the DeviceClass"
-        raise ConfigError(f"config of {owner} for request {request}: {error}") from error
+        return error
+
+
+def _completed(parameters: Json, later: Sequence[DeviceConfig]) -> Json:
+    """Add the fields that only later configs set: a class can leave a required one to the claim."""
+    for config in later:
+        if _type(config.parameters) != _type(parameters):
+            break
+        parameters = _merged(config.parameters, parameters)
+    return parameters
 
 
 def _type(parameters: Json) -> Json:

@@ -1,5 +1,7 @@
 """A claim changes only those settings of its class that it sets."""
 
+from itertools import permutations
+
 import pytest
 
 from affinity_driver.claims.settings import settings_of
@@ -54,3 +56,29 @@ def test_an_error_names_the_config_that_has_it():
         settings(NicProfile, {"mtu": 1}, {"mtu": 1500})
     with pytest.raises(ConfigError, match="config of the claim"):
         settings(NicProfile, {"mtu": 1500}, {"mtu": 1})
+
+
+class NeedsSubnet(NicProfile):
+    def decode(self, parameters):
+        if "subnet" not in parameters:
+            raise ConfigError("parameters.subnet: required")
+        return super().decode(parameters)
+
+
+def test_class_or_claim_can_leave_a_required_field_to_the_other():
+    for configs in permutations([{"mtu": 9000}, {"subnet": "a"}]):
+        assert settings(NeedsSubnet, *configs) == ({"subnet": "a", "mtu": 9000}, [])
+
+
+@pytest.mark.parametrize(
+    ("of_class", "of_claim", "problem"),
+    [
+        ({"subnet": "a"}, {"mtu": 1}, "config of the claim .*mtu"),
+        ({"mtu": 1}, {"subnet": "a"}, "merged configs .*mtu"),
+        ({"mtu": 9000}, {"subnet": "a", "vlna": 5}, "merged configs .*vlna"),
+        ({"mtu": 9000}, {"vlan": 5}, "subnet: required"),
+    ],
+)
+def test_an_error_asks_for_no_field_that_the_other_config_has(of_class, of_claim, problem):
+    with pytest.raises(ConfigError, match=problem):
+        settings(NeedsSubnet, of_class, of_claim)
