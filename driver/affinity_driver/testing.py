@@ -110,6 +110,7 @@ class Node:
             known = self._state.snapshot().claims.get(uid)
             wanted = self._resolver.resolve(allocated, known, self._checked.extractors)
             self._state.prepare(wanted)
+            self._state.prepare(wanted)  # as after a restart: every method must allow a second call
             self._checked.report(wanted.shares[0])  # a driver would now write the claim's status
         (entry,) = json.loads(self._cdi.file(uid).read_bytes())["devices"]
         return _container(entry["containerEdits"])

@@ -146,3 +146,16 @@ def test_the_check_finds_a_refusal_that_no_extractor_foresees(tmp_path, error, g
 def test_the_check_does_not_take_a_full_device_for_a_lock(tmp_path):
     with pytest.raises(AssertionError, match="no room for two claims: insufficient slots"):
         Node(NicProfile, tmp_path, ProfileOptions(slots=1)).check_sharing("eth1", [A], [B])
+
+
+def test_a_share_that_cannot_be_prepared_again_is_a_mistake(tmp_path):
+    class Once(NicProfile, ShareProfile):
+        def prepare_share(self, share, name):
+            (tmp_path / name).mkdir()
+            return []
+
+        def unprepare_share(self, share, name):
+            pass
+
+    with pytest.raises(AssertionError, match=r"prepare_share.*FileExistsError"):
+        Node(Once, tmp_path).prepare("a", "eth1", A)
