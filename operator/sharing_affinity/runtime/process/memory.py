@@ -18,7 +18,7 @@ _MOST: Final = 2 << 30
 _LEAST: Final = 32 << 20
 LOOK: Final = 600.0
 GROWTH: Final = 1.04
-"""Seconds between two looks at the size of the process, and the growth after which all garbage is collected."""
+"""Seconds between two looks at the process, and the growth after which all garbage is collected."""
 
 
 async def collect_garbage(pods: Callable[[], int]) -> None:
