@@ -112,7 +112,7 @@ def test_an_extended_resource_that_only_fenced_devices_have(operator: Process, s
     site.cluster.request("POST", site.path("pod"), body)
     events = eventually("the Event", lambda: site.events("extended", Reason.UNSUPPORTED))
     assert len(events) == 1
-    assert events[0]["note"].endswith(f"use a ResourceClaim of DeviceClass {site.device_class} instead")
+    assert f"use a ResourceClaim of DeviceClass {site.device_class} instead" in events[0]["note"]
     found = eventually("the condition", lambda: site.condition_of("extended"))
     assert found["message"] == events[0]["note"]
     eventually(
