@@ -1,6 +1,7 @@
 """The tasks beside the control loop rest while nothing changes, and wake up when something does."""
 
 import asyncio
+import itertools
 import time
 from collections import Counter
 from contextlib import asynccontextmanager
@@ -174,6 +175,17 @@ async def test_a_replay_follows_pods_and_also_templates_which_are_not_watched(ca
         monkeypatch.setattr(others_affected.snapshot, "read", AsyncMock(return_value=[new]))
         await asyncio.sleep(50)
         assert calls["replay"] == 2
+
+
+@pytest.mark.parametrize(("cpu", "replays"), [(0, 2), (5, 1)], ids=["a slow answer", "much work"])
+async def test_only_work_postpones_the_next_replay(cpu, replays, calls, monkeypatch):
+    async with at_rest(calls, *adopted()) as loops:
+        monkeypatch.setattr(time, "process_time", itertools.count(0, cpu).__next__)
+        monkeypatch.setattr(others_affected.snapshot, "read", lambda *_: asyncio.sleep(5, []))
+        for name in ("second", "third"):
+            await loops.show(*holder(name))
+            await asyncio.sleep(50)
+    assert calls["replay"] == replays
 
 
 def listing():

@@ -129,8 +129,8 @@ class OthersAffected:
     async def _replay(
         self, name: str, key: tuple[str, int], until: float, spare_time: SpareTime | None
     ) -> tuple[Outlook, float]:
-        """Returns the outlook, and the seconds that its replay took. Raises `ApiError`, `NoAnswerError`."""
-        started, seen = self._now(), self._latest()
+        """Returns the outlook, and the seconds that its replay cost. Raises `ApiError`, `NoAnswerError`."""
+        started, cpu, seen = self._now(), time.process_time(), self._latest()
         templates = await snapshot.read(self._client, [TEMPLATES])
         take_break: Callable[[], float] = float
         rested = 0.0
@@ -139,6 +139,10 @@ class OthersAffected:
             nonlocal rested
             rested = take_break()
             return self._now() - rested < until and self._leading()
+
+        def cost() -> float:
+            # Both overstate it: one by waits for the API server, the other by the work of other threads.
+            return min(self._now() - rested - started, time.process_time() - cpu)
 
         try:
             inventory = await self._ask(Engine.inventory)
@@ -153,14 +157,14 @@ class OthersAffected:
                 replay, inventory, parse_templates(templates), {name}, more, controllers=controllers
             )
             if outlook.complete:
-                self._last[key] = _Replayed(seen, versions, outlook, self._now() - rested - started)
+                self._last[key] = _Replayed(seen, versions, outlook, cost())
         except Exception:
             # The fence must not depend on this advice.
             log.exception("replay failed", driver=name)
             if self._metrics is not None:
                 self._metrics.count_errors(Planner.ADOPTION)
             outlook = Outlook(complete=False)
-        return outlook, self._now() - rested - started
+        return outlook, cost()
 
     async def show(self, name: str, uid: str, generation: int, spare_time: SpareTime | None = None) -> str:
         """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
