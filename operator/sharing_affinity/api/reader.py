@@ -25,6 +25,8 @@ _WORTH_IT: Final = 4096
 """Maximum size of a cached part in bytes. Large parts are rarely equal."""
 _SHORT: Final = 320
 """Maximum length of a shared string. Every name and label is shorter."""
+_STRINGS: Final = 8
+"""Shared strings for each part."""
 _NOTHING: Mapping[str, Any] = {}
 _CACHES: Final[list[Any]] = []
 
@@ -228,10 +230,12 @@ def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None
 
 
 def forget_parts(objects: int) -> None:
-    """Empty each cache of `once` that has more parts than there are ``objects`` to share them."""
+    """Empty each cache of `once` and `shared` that has more parts than ``objects`` would fill it with."""
     for cache in _CACHES:
         if cache.cache_info().currsize > objects:
             cache.cache_clear()
+    if _recent.cache_info().currsize > _STRINGS * objects:
+        _recent.cache_clear()
 
 
 def _pick(value: Any, fields: Fields | None) -> Any:
@@ -256,7 +260,7 @@ def shared(text: str) -> str:
     return _recent(text) if len(text) <= _SHORT else text
 
 
-_recent: Final[Callable[[str], str]] = lru_cache(maxsize=8 * _REMEMBERED)(str)
+_recent: Final = lru_cache(maxsize=_STRINGS * _REMEMBERED)(str)
 
 
 def parse_time(text: str) -> float | None:

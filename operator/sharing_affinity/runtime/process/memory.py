@@ -7,6 +7,8 @@ import gc
 import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 from typing import Final
 
@@ -16,8 +18,10 @@ _ROOT: Final = Path("/")
 _MOST: Final = 2 << 30
 """With more memory, larger caches are of no use."""
 _LEAST: Final = 32 << 20
+_TIDY: Final = 60.0
+"""Seconds between two returns of unused memory."""
 LOOK: Final = 600.0
-GROWTH: Final = 1.04
+GROWTH: Final = 1.02
 """Seconds between two looks at the process, and the growth after which all garbage is collected."""
 
 
@@ -30,12 +34,20 @@ async def collect_garbage(pods: Callable[[], int]) -> None:
     """
     least = _size()
     while True:
-        await asyncio.sleep(LOOK)
-        forget_parts(pods())
+        for _ in range(round(LOOK / _TIDY)):
+            await asyncio.sleep(_TIDY)
+            forget_parts(pods())
+            _return_free_pages()
         if any(now > before * GROWTH for now, before in zip(_size(), least, strict=True)):
             gc.collect()
             least = _size()
         least = tuple(map(min, least, _size()))
+
+
+def _return_free_pages() -> None:
+    """glibc keeps free pages that lie between used ones, until it is asked. Others lack the call."""
+    with suppress(ImportError, AttributeError):
+        import_module("ctypes").pythonapi.malloc_trim(0)
 
 
 def _size() -> tuple[int, ...]:

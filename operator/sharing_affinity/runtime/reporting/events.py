@@ -132,7 +132,9 @@ class Recorder:
             series = self._known[key] = _Series("", about.namespace or self._namespace, 1, 0, now)
         series.told_at = now
         self._known.move_to_end(key)
-        while len(self._known) > self._remembered:
+        while self._known and (
+            len(self._known) > self._remembered or now - next(iter(self._known.values())).told_at > self._fold
+        ):
             self._known.popitem(last=False)
         return True
 

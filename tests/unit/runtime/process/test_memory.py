@@ -66,7 +66,7 @@ async def test_old_garbage_is_collected_only_after_the_process_has_grown(monkeyp
     counts = []
     async with in_background(memory.collect_garbage(int)):
         await asyncio.sleep(1)
-        for size[growing] in (1000, 1030, 1060, 1070, 500, 600):
+        for size[growing] in (1000, 1015, 1030, 1040, 500, 600):
             await asyncio.sleep(memory.LOOK)
             counts.append(collect.call_count)
     assert counts == [0, 0, 1, 1, 1, 2]
@@ -80,3 +80,11 @@ async def test_parsed_parts_are_forgotten_when_they_outnumber_the_pods(pods, kep
     async with in_background(memory.collect_garbage(lambda: pods)):
         await asyncio.sleep(memory.LOOK + 1)
     assert (read(parts[0]) is first) == kept
+
+
+async def test_free_pages_are_returned_each_minute_if_the_c_library_can(monkeypatch):
+    trim = Mock(side_effect=[AttributeError, 1, 1])
+    monkeypatch.setattr("ctypes.pythonapi", Mock(malloc_trim=trim))
+    async with in_background(memory.collect_garbage(int)):
+        await asyncio.sleep(181)
+    assert trim.call_count == 3

@@ -115,3 +115,12 @@ async def test_mixed_keys_pass_a_full_queue():
         await recorder.flush(5.0)
 
     assert server.notes[0] == "mixed"
+
+
+async def test_a_series_that_has_ended_takes_no_memory():
+    now = 0.0
+    recorder = recorder_for(Server(), lambda: now)
+    for reason in ("Old", "Recent", "New"):
+        recorder.emit(POD, reason, "waits for a device")
+        now += 400.0
+    assert [reason for _, reason, _ in recorder._known] == ["Recent", "New"]
