@@ -1,4 +1,4 @@
-"""The admission policies as the command line evaluates them. tests/integration/test_policies.py has the real
+"""The admission policies as the command line evaluates them. test_policies.py has the real
 thing."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The merge of `kubectl apply`. tests/integration/test_what_if.py plays it on a real API server."""
+"""The merge of `kubectl apply`. tests/integration/cli/test_what_if.py plays it on a real API server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""HorizontalPodAutoscalers. tests/integration/test_what_if.py compares with the real controller."""
+"""HorizontalPodAutoscalers. tests/integration/cli/test_what_if.py compares with the real controller."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The reader of files. tests/integration/test_files_like_kubectl.py compares it with kubectl."""
+"""The reader of files. tests/integration/cli/test_files_like_kubectl.py compares it with kubectl."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""RuntimeClasses. tests/integration/test_what_if.py compares the results with those of the API server."""
+"""RuntimeClasses. tests/integration/cli/test_what_if.py compares the results with those of the API server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The pods of workloads. tests/integration/test_what_if.py compares them with those of real controllers."""
+"""The pods of workloads. test_what_if.py compares them with those of real controllers."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 """What the pods of a rollout that cannot finish are told. Real controllers carry the remedies out in
-tests/integration/test_rollout_histories.py."""
+tests/integration/histories/test_rollout_histories.py."""
 
 import pytest
 from harness import objects as o

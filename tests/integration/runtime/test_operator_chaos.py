@@ -1,7 +1,7 @@
 """Two replicas, a proxy that breaks things, leaders that are killed in the middle of writes: by seed.
 
 Each seed draws a workload, faults and kills from one generator, so a seed that fails can be run again:
-``pytest tests/integration/test_operator_chaos.py -k 'seed-7]'``. The history is watched beside the proxy.
+``pytest THIS_FILE -k 'seed-7]'``. The history is watched beside the proxy.
 At every point no device holds two key maps or more than its capacity; at rest memory equals a rebuild, what
 can be placed is placed, and nothing of ours is left over.
 """
