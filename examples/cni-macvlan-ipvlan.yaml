@@ -4,7 +4,7 @@
 #
 #   sharing-affinity simulate -f examples/cni-macvlan-ipvlan.yaml
 #
-# docs/network-recipes.md explains the recipe. On a cluster with the driver, you need only the first object.
+# docs/tasks/network-recipes.md explains the recipe. On a cluster with the driver, you need only the first object.
 ---
 # The driver ignores apiVersion and kind of a config, so the extractor does too.
 apiVersion: sharingaffinity.dev/v1alpha1

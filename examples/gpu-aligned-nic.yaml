@@ -4,7 +4,7 @@
 #
 #   sharing-affinity simulate -f examples/gpu-aligned-nic.yaml
 #
-# docs/network-recipes.md explains the recipe. On a cluster with the drivers, you need only the first two objects.
+# docs/tasks/network-recipes.md explains the recipe. On a cluster with the drivers, you need only the first two objects.
 ---
 # The same as in nvidia-time-slicing.yaml.
 apiVersion: sharingaffinity.dev/v1alpha1

@@ -1,6 +1,6 @@
 # A pool in the form of KEP-5981: the extractors are in a ResourceSlice, and no device is tainted. No released
 # API server has this field. Two pods share the radio, and the pod with another band waits.
-# docs/native.md has the commands to try it.
+# docs/tasks/native.md has the commands to try it.
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceSlice

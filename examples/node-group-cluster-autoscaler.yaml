@@ -1,6 +1,6 @@
 # Cluster Autoscaler adds nodes for pods that wait for a NIC, and removes a node after its last holder. The template of
 # its node group must have the label and the taint. The operator needs the right to create pause pods: see
-# docs/autoscaling.md.
+# docs/tasks/autoscaling.md.
 #
 #   kubectl apply -f examples/node-group-cluster-autoscaler.yaml
 apiVersion: sharingaffinity.dev/v1alpha1

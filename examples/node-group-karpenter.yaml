@@ -1,5 +1,5 @@
 # Karpenter adds nodes of the NodePool "nics" for pods that wait for a NIC, and removes a node after its last holder.
-# The operator needs the right to create pause pods: see docs/autoscaling.md.
+# The operator needs the right to create pause pods: see docs/tasks/autoscaling.md.
 #
 #   kubectl apply -f examples/node-group-karpenter.yaml
 apiVersion: sharingaffinity.dev/v1alpha1

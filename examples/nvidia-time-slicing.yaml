@@ -3,7 +3,7 @@
 #
 #   sharing-affinity simulate -f examples/nvidia-time-slicing.yaml
 #
-# docs/nvidia.md explains the settings of the driver. On a cluster with the driver, you need only the first object.
+# docs/tasks/nvidia.md explains the settings of the driver. On a cluster with the driver, you need only the first object.
 ---
 # The driver compares the last config of the device's kind. None stands for a config without sharing, or no config.
 apiVersion: sharingaffinity.dev/v1alpha1

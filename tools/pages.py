@@ -17,18 +17,19 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 INCLUDE = re.compile(r"^<!-- include -->\n(.+?)(?:\n\n|\Z)", re.MULTILINE | re.DOTALL)
-SOURCE = re.compile(r"\]\(\.\./([A-Z]+\.md)(?:#([\w-]+))?\)")
+SOURCE = re.compile(r"\]\((?:\.\./)+([A-Z]+\.md)(?:#([\w-]+))?\)")
 
 #: The page that has the sections of each file.
 PAGES = {"README.md": "quick-start.md", "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
 
 
-def on_page_markdown(markdown: str, **_: Any) -> str:
+def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     """Called by MkDocs for each page."""
     markdown = INCLUDE.sub(
         lambda found: "\n\n".join(section(*link) for link in SOURCE.findall(found[1])) + "\n\n", markdown
     )
-    return SOURCE.sub(lambda link: f"]({PAGES[link[1]]}{f'#{link[2]}' if link[2] else ''})", markdown)
+    top = "../" * page.file.src_uri.count("/")
+    return SOURCE.sub(lambda link: f"]({top}{PAGES[link[1]]}{f'#{link[2]}' if link[2] else ''})", markdown)
 
 
 def section(name: str, anchor: str = "") -> str:

@@ -77,7 +77,7 @@ def commands() -> Iterator[str]:
         ("3", "no access to the cluster"),
     )
     yield from _table(("code", "meaning"), codes)
-    yield from ("", "For the output of `-o json`, see the [JSON schemas](../compatibility.md#json-output).")
+    yield from ("", "For the output of `-o json`, see the [JSON schemas](compatibility.md#json-output).")
     for parser in (make_parser()[0], driver_cli.parser()):
         yield from _command(parser, parser.prog, 2)
 

@@ -1,4 +1,4 @@
-"""Tests a profile without a cluster: see docs/python-driver.md#test-the-driver.
+"""Tests a profile without a cluster: see docs/tasks/python-driver.md#test-the-driver.
 
 ``Node`` writes an allocation in place of the operator, and reads the CDI file in place of the container
 runtime. Everything between these two steps is the code of a running driver (`prepare.py`, from step 2).

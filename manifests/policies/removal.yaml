@@ -40,7 +40,7 @@ spec:
     - expression: variables.keepsRule
       message: >-
         when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings.
-        docs/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
+        docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -97,7 +97,7 @@ spec:
       reason: Forbidden
       message: >-
         without this rule, kube-scheduler puts pods with different settings on one device. To renew the rule, set
-        spec.taint.timeAdded to null. To turn sharing affinity off, follow docs/uninstall.md and delete the
+        spec.taint.timeAdded to null. To turn sharing affinity off, follow docs/tasks/uninstall.md and delete the
         SharingAffinityDriver. To override this check, first annotate the rule with sharingaffinity.dev/unprotected=true
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,4 +1,4 @@
-"""What earlier releases offered: see docs/compatibility.md."""
+"""What earlier releases offered: see docs/reference/compatibility.md."""
 
 import sys
 import warnings

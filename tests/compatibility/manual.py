@@ -1,4 +1,4 @@
-"""The steps of docs/upgrade.md."""
+"""The steps of docs/tasks/upgrade.md."""
 
 import os
 import re
@@ -11,7 +11,7 @@ from e2e.product import ROOT
 
 def steps(heading):
     """The shell blocks of a section."""
-    page = (ROOT / "docs/upgrade.md").read_text()
+    page = (ROOT / "docs/tasks/upgrade.md").read_text()
     section = page.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
 

@@ -12,7 +12,7 @@ def offered(old_program):
 
 def test_nothing_has_gone(offered):
     assert surface.gone(surface.listed(), offered) == [], (
-        "users rely on these: forward them in the package's `deprecated`, see docs/compatibility.md"
+        "users rely on these: forward them in the package's `deprecated`, see docs/reference/compatibility.md"
     )
 
 

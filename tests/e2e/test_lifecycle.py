@@ -1,5 +1,5 @@
-"""Upgrade from each release under load, by the steps of docs/upgrade.md without Helm. Then uninstall in both
-orders. Running pods never notice."""
+"""Upgrade from each release under load, by the steps of docs/tasks/upgrade.md without Helm. Then uninstall
+in both orders. Running pods never notice."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
 
 @pytest.fixture
 def own_cluster() -> Iterator[Cluster]:
-    """Before Kubernetes 1.38, an API server can finish the upgrade only once: see docs/upgrade.md."""
+    """Before Kubernetes 1.38, an API server can finish the upgrade only once: see docs/tasks/upgrade.md."""
     made = backends.up(backends.of_tests(), Options(name=f"pytest-life-{os.getpid()}", nodes=1))
     try:
         made.load(archives.test_archive())

@@ -48,7 +48,7 @@ def uninstall(cluster):
 def installed(two_nodes, namespace, page):
     """The operator for the page that assumes one. The other pages start with nothing but the images."""
     made = AsPods(two_nodes, two_nodes.node("node-a"))
-    assumed = page == "docs/shared-devices.md"
+    assumed = page == "docs/tasks/shared-devices.md"
     try:
         if assumed:
             made.operators(*STEADY_LEASE, "--fence-settle=1")
@@ -64,7 +64,7 @@ def installed(two_nodes, namespace, page):
             two_nodes.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/install.md", "docs/shared-devices.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/tasks/install.md", "docs/tasks/shared-devices.md"])
 def test_every_command_prints_what_the_page_says(two_nodes, installed, namespace, tmp_path, page):
     reader = Reader(two_nodes, namespace, tmp_path)
     for step in steps_of(page):

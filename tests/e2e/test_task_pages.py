@@ -60,7 +60,7 @@ def reader(two_nodes, installed, namespace, tmp_path):
 
 
 def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, namespace):
-    """What docs/real-hardware.md says about the mock, with the shipped DaemonSet and unprivileged pods."""
+    """What docs/tasks/real-hardware.md says of the mock, with its DaemonSet and unprivileged pods."""
     follow(Driver(("fpga",)), reader, installed)
     template, _ = yaml.safe_load_all((ROOT / "examples/fpga-deployment.yaml").read_text())
     two_nodes.apply({**template, "metadata": {"name": "ml-v1", "namespace": namespace}})
@@ -106,7 +106,7 @@ def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, n
 def test_a_setting_changes_and_returns_while_another_team_waits(
     two_nodes, installed, reader, namespace, other
 ):
-    *story, removal = steps((ROOT / "docs/change-a-setting.md").read_text())
+    *story, removal = steps((ROOT / "docs/tasks/change-a-setting.md").read_text())
     full = next(
         number for number, step in enumerate(story) if isinstance(step, Command) and "locks" in step.argv
     )
@@ -131,7 +131,7 @@ def test_a_setting_changes_and_returns_while_another_team_waits(
 def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
     """The page's second driver is that of the added node."""
     drivers = 0
-    for step in steps((ROOT / "docs/upgrade-nodes.md").read_text()):
+    for step in steps((ROOT / "docs/tasks/upgrade-nodes.md").read_text()):
         drivers += isinstance(step, Driver)
         if isinstance(step, Driver) and drivers == 2:
             everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}

@@ -1,4 +1,4 @@
-"""The project of docs/python-driver.md on real kubelets, with its kustomization and the page's commands."""
+"""The project of docs/tasks/python-driver.md on real kubelets, with its kustomization and commands."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Backups of a local cluster's etcd, taken and restored with the commands that docs/backup.md recommends."""
+"""Backups of a local cluster's etcd, taken and restored with the commands of docs/tasks/backup.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The real Kueue as a process of a local cluster with nodes, and the files of docs/kueue.md.
+"""The real Kueue as a process of a local cluster with nodes, and the files of docs/tasks/kueue.md.
 
 Kueue's defaults listen on all addresses. Here its only listener is the webhook, on the loopback address of
 the cluster's own network namespace.
@@ -24,7 +24,7 @@ CONFIG_MAP = f"/api/v1/namespaces/{SYSTEM}/configmaps/kueue-manager-config"
 
 def manual(name, setting="a"):
     """The documents of a file on the page, with ``setting`` in place of subnet a."""
-    page = steps((ROOT / "docs/kueue.md").read_text())
+    page = steps((ROOT / "docs/tasks/kueue.md").read_text())
     (text,) = (step.text for step in page if isinstance(step, File) and step.name == name)
     if setting != "a":
         text = text.replace("nic-a", f"nic-{setting}").replace("subnet: a", f"subnet: {setting}")

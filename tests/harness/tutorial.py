@@ -1,4 +1,4 @@
-"""docs/python-driver.md, and its project outside of the checkout."""
+"""docs/tasks/python-driver.md, and its project outside of the checkout."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from e2e.product import ROOT
 from harness.transcripts import Command, Script, difference, steps
 
 PROJECT = ROOT / "examples/crypto-driver"
-TEXT = (ROOT / "docs/python-driver.md").read_text()
+TEXT = (ROOT / "docs/tasks/python-driver.md").read_text()
 #: pip uses no network, and builds with the locked hatchling. It reads "0" as "no isolation".
 OFFLINE = {
     "PIP_CONFIG_FILE": os.devnull,

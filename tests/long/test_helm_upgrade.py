@@ -1,4 +1,4 @@
-"""Upgrade each release and roll it back by the steps of docs/upgrade.md, while pods use the devices."""
+"""Upgrade each release and roll it back by the steps of docs/tasks/upgrade.md, while pods use the devices."""
 
 import functools
 import os

@@ -1,4 +1,4 @@
-"""docs/kueue.md with the real Kueue, real kubelets, and one mock NIC on each of two nodes."""
+"""docs/tasks/kueue.md with the real Kueue, real kubelets, and one mock NIC on each of two nodes."""
 
 import json
 import os

@@ -87,7 +87,7 @@ def test_every_alert_has_an_entry() -> None:
 @pytest.mark.parametrize("page", PAGES[1:], ids=lambda path: path.name)
 def test_every_page_is_in_the_site(page: Path) -> None:
     site = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
-    assert str(page.relative_to(ROOT / "docs")) in str(site["nav"]) + site["not_in_nav"]
+    assert str(page.relative_to(ROOT / "docs")) in str(site["nav"])
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: path.name)
@@ -110,7 +110,7 @@ def test_the_site_builds_without_warnings(tmp_path: Path) -> None:
     # Parts of README are pages of the site.
     assert 'id="use-it-if"' in home
     assert 'id="share-a-device"' in (tmp_path / "quick-start/index.html").read_text()
-    assert 'href="../security/#priorities"' in (tmp_path / "preemption/index.html").read_text()
+    assert 'href="../../security/#priorities"' in (tmp_path / "tasks/preemption/index.html").read_text()
 
 
 def leads_somewhere(folder: Path, link: str) -> bool:
@@ -151,12 +151,12 @@ def test_only_the_table_of_releases_names_commits() -> None:
         for page in ALL_PAGES
     }
     assert {page: commits for page, commits in found.items() if commits} == {
-        "docs/compatibility.md": list(RELEASES)
+        "docs/reference/compatibility.md": list(RELEASES)
     }
 
 
 def test_rules_are_called_by_name() -> None:
-    """Codes for rules are defined nowhere in this repository; docs/design.md has the names."""
+    """Codes for rules are defined nowhere in this repository; docs/design/index.md has the names."""
     code = re.compile(r"\bH\d{1,2}\b|settled semantics|\btest_[a-d]\d\d_|\b[A-G]-\d\d\b", re.IGNORECASE)
     files = [
         ROOT / name for name in subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).split()

@@ -26,7 +26,7 @@ def test_the_chart_has_the_version():
 
 
 def test_the_manual_installs_the_version():
-    text = "".join(page.read_text() for page in (ROOT / "README.md", *ROOT.glob("docs/*.md")))
+    text = "".join(page.read_text() for page in (ROOT / "README.md", *ROOT.glob("docs/**/*.md")))
     before = r"/operator:|/driver:|dist/release/sharing-affinity-|name: sharing-affinity\s+version: "
     assert set(re.findall(rf"(?:{before})(\d+\.\d+\.\d+)", text)) == {__version__}
 

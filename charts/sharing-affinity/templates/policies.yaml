@@ -507,7 +507,7 @@ spec:
       scope: '*'
   validations:
   - expression: request.operation == 'UPDATE' && variables.sameTaint && variables.noNewOwner
-    message: without this rule, kube-scheduler puts pods with different settings on one device. To renew the rule, set spec.taint.timeAdded to null. To turn sharing affinity off, follow docs/uninstall.md and delete the SharingAffinityDriver. To override this check, first annotate the rule with sharingaffinity.dev/unprotected=true
+    message: without this rule, kube-scheduler puts pods with different settings on one device. To renew the rule, set spec.taint.timeAdded to null. To turn sharing affinity off, follow docs/tasks/uninstall.md and delete the SharingAffinityDriver. To override this check, first annotate the rule with sharingaffinity.dev/unprotected=true
     reason: Forbidden
   variables:
   - expression: object.spec.?deviceSelector == oldObject.spec.?deviceSelector && object.spec.taint.key == oldObject.spec.taint.key && object.spec.taint.effect == oldObject.spec.taint.effect
@@ -697,7 +697,7 @@ spec:
       scope: '*'
   validations:
   - expression: variables.keepsRule
-    message: when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings. docs/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
+    message: when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings. docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
   variables:
   - expression: request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
     name: keepsRule

@@ -1,4 +1,4 @@
-"""What earlier releases offered: see docs/compatibility.md. A new driver needs nothing from this package."""
+"""What earlier releases offered: see docs/reference/compatibility.md. A new driver needs none of it."""
 
 import importlib
 import sys

@@ -266,9 +266,9 @@ class Cause(Enum):
     )
     EXTENDED_RESOURCE = (
         "the pod requests extended resource {resource}, whose devices have sharing affinity",
-        "turn on its conversion (docs/extended-resources.md) and recreate the pod, or use a ResourceClaim of "
-        "DeviceClass {device_class} instead; the label sharingaffinity.dev/extended-resources=keep on the "
-        "pod or its namespace prevents the conversion",
+        "turn on its conversion (docs/tasks/extended-resources.md) and recreate the pod, or use a "
+        "ResourceClaim of DeviceClass {device_class} instead; the label "
+        "sharingaffinity.dev/extended-resources=keep on the pod or its namespace prevents the conversion",
         Actor.OWNER,
     )
     TOO_MANY_SELECTORS = (

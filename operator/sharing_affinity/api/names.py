@@ -38,7 +38,7 @@ RECORD_ANNOTATION: Final = f"{GROUP}/allocation"
 """On claims: the record of the operator's allocation. Only the operator writes it."""
 EXTRACTORS_ANNOTATION: Final = f"{GROUP}/extractors"
 """On metadata slices: extractors rolled out on the pool instead of its publisher's own; see
-docs/driver-contract.md."""
+docs/reference/driver-contract.md."""
 DO_NOT_MOVE_ANNOTATION: Final = f"{GROUP}/do-not-move"
 """On pods: repacking leaves the pod where it is."""
 DELETE_BY_DEVICE_ANNOTATION: Final = f"{GROUP}/delete-by-device"

@@ -101,7 +101,7 @@ def without_class(objects: Sequence[JSON]) -> Iterator[Finding]:
     )
     own = (raw for raw in objects if raw["kind"] == kinds.TEMPLATES.kind and conversion.is_own(raw))
     former = sorted({raw["metadata"]["name"].partition(".")[2] for raw in own} - classes.keys())
-    remedy = "put the label into the manifest of a class of your own (docs/extended-resources.md)"
+    remedy = "put the label into the manifest of a class of your own (docs/tasks/extended-resources.md)"
     if not classes:
         found = f"the conversion is on, but no DeviceClass has the label {LABEL}=convert"
         found += f"; {some(former)} has lost it" if former else ""

@@ -23,7 +23,7 @@ def shortfall(simulation: Simulation) -> Iterator[str]:
     if in_turn < at_once:
         yield (
             f"{at_once} pods are placed if all workloads start at once, but only {in_turn} if they start in "
-            "turn, as they may after kubectl apply; see docs/density.md"
+            "turn, as they may after kubectl apply; see docs/tasks/density.md"
         )
 
 

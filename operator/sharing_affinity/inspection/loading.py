@@ -38,7 +38,7 @@ from sharing_affinity.manifests.new_pods import PodDefaults
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
 _NATIVE_FIELD: Final = (
     "only the native feature reads this field; the answer assumes it, and uses the operator's rules "
-    "(docs/native.md)"
+    "(docs/tasks/native.md)"
 )
 _SCHEMAS = {
     names.NODE_GROUP_KIND: (names.NODE_GROUP_PLURAL, ("",)),

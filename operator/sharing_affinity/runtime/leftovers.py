@@ -169,7 +169,7 @@ def _rule_leftover(rule: Mapping[str, Any], adopted: Iterable[str]) -> Leftover:
     )
     if (driver := next(covered, None)) is None:
         return _leftover(rule, Action.OPEN)
-    obstacle = f"first delete {names.DRIVER_KIND} {driver}, by steps 1 and 2 of docs/uninstall.md"
+    obstacle = f"first delete {names.DRIVER_KIND} {driver}, by steps 1 and 2 of docs/tasks/uninstall.md"
     return dataclasses.replace(_leftover(rule, Action.KEEP), obstacle=obstacle)
 
 

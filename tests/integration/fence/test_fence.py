@@ -70,7 +70,9 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
     eventually("the owner again", lambda: rule(site)["metadata"]["ownerReferences"], process=operator)
     assert rule(site)["spec"] == before["spec"]
 
-    (renew,) = re.findall(r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/drivers.md").read_text())
+    (renew,) = re.findall(
+        r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/tasks/drivers.md").read_text()
+    )
     shell(site.cluster, renew.replace("DRIVER", site.driver))
     assert rule(site)["spec"]["taint"]["timeAdded"] > before["spec"]["taint"]["timeAdded"]
     assert still_apart(site)
@@ -80,7 +82,7 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
 def test_the_override_opens_the_rule_once(operator, site):
     contend(site)
     (override,) = re.findall(
-        r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/drivers.md").read_text()
+        r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/tasks/drivers.md").read_text()
     )
     shell(site.cluster, override.replace("DRIVER", site.driver))
     patch(site, {"spec": {"taint": {"effect": "None"}}})
@@ -161,7 +163,7 @@ def test_cleanup_passes_the_policy_and_leaves_no_ready_condition(own_control_pla
 
 def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
     site = Site(own_control_plane, "default")
-    blocks = re.findall(r"```sh\n(.*?) *```", (ROOT / "docs/uninstall.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```sh\n(.*?) *```", (ROOT / "docs/tasks/uninstall.md").read_text(), re.DOTALL)
     close, turn_off, _helm, _cleanup, definitions, reopen, _driver = map(textwrap.dedent, blocks)
     with running(install(site.cluster), *FLAGS):
         contend(site)

@@ -156,7 +156,9 @@ def test_autoscaling(helm, kubectl, home):
 
 
 def test_the_manual_changes_the_pause_image_as_helm_does(helm, kubectl, home, tmp_path):
-    (patches,) = re.findall(r"```yaml\n(patches:.*?)```", (ROOT / "docs/install.md").read_text(), re.DOTALL)
+    (patches,) = re.findall(
+        r"```yaml\n(patches:.*?)```", (ROOT / "docs/tasks/install.md").read_text(), re.DOTALL
+    )
     overlay = os.path.relpath(ROOT / "manifests/overlays/autoscaling", tmp_path)
     (tmp_path / "kustomization.yaml").write_text(f"resources: [{overlay}]\n{patches}")
     values = "--set=autoscaling.enabled=true,autoscaling.image=registry.example.com/pause:3.10"
@@ -164,7 +166,9 @@ def test_the_manual_changes_the_pause_image_as_helm_does(helm, kubectl, home, tm
 
 
 def test_the_manual_exempts_namespaces_as_helm_does(helm, kubectl, home, tmp_path):
-    (patches,) = re.findall(r'\(exemption\)"\n(.*?)```', (ROOT / "docs/install.md").read_text(), re.DOTALL)
+    (patches,) = re.findall(
+        r'\(exemption\)"\n(.*?)```', (ROOT / "docs/tasks/install.md").read_text(), re.DOTALL
+    )
     overlay = os.path.relpath(ROOT / "manifests/overlays/default", tmp_path)
     (tmp_path / "kustomization.yaml").write_text(f"resources: [{overlay}]\n{patches}")
     assert kustomized(kubectl, str(tmp_path)) == rendered(helm, r"--set=policies.exemptNamespaces=debug\,lab")

@@ -31,7 +31,7 @@ def test_a_wrong_bound_is_refused_with_its_field(cli, spec, path):
 
 def test_the_page_shows_what_the_command_prints(cli, tmp_path):
     root = Path(__file__).parents[3]
-    file, command, *_ = steps((root / "docs/lock-limits.md").read_text())
+    file, command, *_ = steps((root / "docs/tasks/lock-limits.md").read_text())
     (tmp_path / file.name).write_text(file.text)
     paths = {file.name: tmp_path / file.name, "examples/nic-subnet.yaml": root / "examples/nic-subnet.yaml"}
     printed = cli.run(*(str(paths.get(word, word)) for word in command.argv[1:]))[1]

@@ -1,4 +1,4 @@
-"""docs/cel.md says what is so: its idioms compile within the budget, what it calls refused is over it."""
+"""docs/tasks/cel.md is true: its idioms compile within the budget, what it calls refused is over it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from kubernetes_cel import from_json
 from sharing_affinity import extraction
 from sharing_affinity.api import names
 
-TEXT = (Path(__file__).parents[3] / "docs" / "cel.md").read_text()
+TEXT = (Path(__file__).parents[3] / "docs/tasks/cel.md").read_text()
 ENVIRONMENT = extraction.environment()
 IDIOMS = re.findall(r"```cel\n(.*?)```", TEXT, re.S)
 REFUSED = [

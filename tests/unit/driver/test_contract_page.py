@@ -12,8 +12,8 @@ from sharing_affinity.cli import make_parser
 from sharing_affinity.manifests.documents import read
 
 ROOT = Path(__file__).parents[3]
-TEXT = (ROOT / "docs/driver-contract.md").read_text()
-PYTHON = (ROOT / "docs/python-driver.md").read_text()
+TEXT = (ROOT / "docs/reference/driver-contract.md").read_text()
+PYTHON = (ROOT / "docs/tasks/python-driver.md").read_text()
 
 
 def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:

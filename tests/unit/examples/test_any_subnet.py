@@ -36,6 +36,6 @@ def test_a_claim_that_only_joins_leaves_the_clean_device_alone(cli: Cli) -> None
 
 
 def test_the_page_shows_the_tested_claim() -> None:
-    text = (recipes.EXAMPLES.parent / "docs" / "network-recipes.md").read_text()
+    text = (recipes.EXAMPLES.parent / "docs/tasks/network-recipes.md").read_text()
     blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)]
     assert template("a-or-b")["spec"]["spec"]["devices"] in blocks

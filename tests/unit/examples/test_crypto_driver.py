@@ -1,4 +1,4 @@
-"""docs/python-driver.md shows the files of its project, and the steps without a cluster work."""
+"""docs/tasks/python-driver.md shows the files of its project, and the steps without a cluster work."""
 
 import os
 import sysconfig

@@ -1,4 +1,4 @@
-"""The Go driver is the one of docs/driver-contract.md. tests/e2e/test_verify.py runs it."""
+"""The Go driver is the one of docs/reference/driver-contract.md. tests/e2e/test_verify.py runs it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from harness.go_driver import FOLDER, MANIFESTS
 from e2e import versions
 from sharing_affinity.checks.doctor.cluster import rights
 
-PAGE = (FOLDER.parents[1] / "docs/driver-contract.md").read_text()
+PAGE = (FOLDER.parents[1] / "docs/reference/driver-contract.md").read_text()
 
 
 def blocks(language: str) -> list[str]:

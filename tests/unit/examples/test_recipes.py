@@ -43,7 +43,7 @@ def test_lint_finds_nothing(cli, recipe):
     ("page", "shown"), [("nvidia", [NVIDIA]), ("network-recipes", [CNI, ALIGNED]), ("drivers", [EXAMPLE])]
 )
 def test_pages_show_the_tested_objects(page, shown):
-    text = (recipes.EXAMPLES.parent / "docs" / f"{page}.md").read_text()
+    text = (recipes.EXAMPLES.parent / "docs/tasks" / f"{page}.md").read_text()
     sections = text.partition("\n## ")[2]
     blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", sections, re.DOTALL)]
 

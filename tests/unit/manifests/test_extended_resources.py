@@ -77,7 +77,9 @@ def test_a_node_group_plans_nodes_for_converted_pods(cli):
 )
 def test_a_pod_that_is_not_converted_is_told_the_remedy(cli, objects):
     (found,) = cli.answer("simulate", "-f", cli.file(*SETTING, *objects))["pods"]
-    assert "turn on its conversion (docs/extended-resources.md) and recreate the pod" in found["message"]
+    assert (
+        "turn on its conversion (docs/tasks/extended-resources.md) and recreate the pod" in found["message"]
+    )
     assert "=keep on the pod or its namespace prevents the conversion" in found["message"]
 
 

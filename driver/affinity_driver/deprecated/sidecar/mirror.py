@@ -34,7 +34,7 @@ from .slices import is_ours, plan, wanted
 MANY_FAILURES = 5
 REPLACED, CONTESTED = "SidecarReplaced", "MetadataContested"
 FAILING, BAD_EXTRACTORS = "MetadataFailing", "BadExtractors"
-"""Reasons of Events; docs/compatibility.md explains them."""
+"""Reasons of Events; docs/reference/compatibility.md explains them."""
 SOON = 0.05
 """Seconds until a pass looks whether what was just written is all; what takes several phases goes on then."""
 
@@ -144,7 +144,7 @@ class Sidecar:
                 return rules
         raise ReplacedError(
             f"driver {driver} has a {names.DRIVER_KIND}; remove the sidecar and its slices as in "
-            'docs/upgrade.md, "Replace a metadata-sidecar"'
+            'docs/tasks/upgrade.md, "Replace a metadata-sidecar"'
         )
 
     def _for_pool(self, own: tuple[Extractor, ...], metadata: list[JsonObject]) -> tuple[Extractor, ...]:

@@ -21,7 +21,7 @@ from sharing_affinity.checks.verdicts import UNKNOWN, Finding
 from sharing_affinity.nodes.domains import HOSTNAME
 
 CHECK: Final = "Kueue"
-COMPARE: Final = "compare it with docs/kueue.md"
+COMPARE: Final = "compare it with docs/tasks/kueue.md"
 _FILE: Final = "controller_manager_config.yaml"
 _WORKLOAD: Final = "kueue.x-k8s.io/workload"
 """The annotation that Kueue gives to the pods of an admitted Workload."""

@@ -19,7 +19,9 @@ from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
 from sharing_affinity.pools import Pool
 
 CHECK: Final = "autoscaler"
-_ADD_GROUP: Final = f"cover the nodes with a {names.NODE_GROUP_KIND} that is Ready (docs/autoscaling.md)"
+_ADD_GROUP: Final = (
+    f"cover the nodes with a {names.NODE_GROUP_KIND} that is Ready (docs/tasks/autoscaling.md)"
+)
 
 
 class _Risk(NamedTuple):
@@ -94,7 +96,7 @@ def check(
     elif shared or working:
         yield Finding(CHECK, OK, f"no node of {found} has shared devices now")
     else:
-        remedy = f"create a {names.NODE_GROUP_KIND} (docs/autoscaling.md)"
+        remedy = f"create a {names.NODE_GROUP_KIND} (docs/tasks/autoscaling.md)"
         yield Finding(CHECK, UNKNOWN, f"{found} will not add the first node with shared devices", remedy)
 
 

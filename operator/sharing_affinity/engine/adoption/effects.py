@@ -87,7 +87,7 @@ def unconverted(device_class: str, resource: str) -> str:
     """A note: without pods, the class stops nothing."""
     return (
         f"new pods that request {resource} would wait, unless DeviceClass {device_class} converts the "
-        "resource (docs/extended-resources.md)"
+        "resource (docs/tasks/extended-resources.md)"
     )
 
 

@@ -74,7 +74,7 @@ def publisher(api: Any, *extractors: Extractor) -> Publisher:
 
 
 def test_a_pool_without_extractors_needs_no_custom_resources() -> None:
-    """docs/uninstall.md: drivers without sharing affinity first, then the custom resources."""
+    """docs/tasks/uninstall.md: drivers without sharing affinity first, then the custom resources."""
     api = Uninstalled()
     made = publisher(api)
     assert made.extractors() == ()
