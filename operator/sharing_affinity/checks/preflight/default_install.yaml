@@ -38,7 +38,7 @@ spec:
     spec:
       containers:
       - args: [run]
-        image: localhost/sharing-affinity/operator:0.2.0
+        image: localhost/sharing-affinity/operator:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -98,7 +98,7 @@ spec:
     spec:
       containers:
       - args: [webhook]
-        image: localhost/sharing-affinity/operator:0.2.0
+        image: localhost/sharing-affinity/operator:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
