@@ -12,7 +12,7 @@ from e2e.product import ROOT
 def steps(heading):
     """The shell blocks of a section."""
     page = (ROOT / "docs/tasks/upgrade.md").read_text()
-    section = page.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = page.split(f"## {heading}\n")[1].split("\n##")[0]
     return re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
 
 

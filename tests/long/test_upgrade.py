@@ -31,17 +31,23 @@ def cluster():
         made.down()
 
 
-@pytest.mark.parametrize("release", revisions.RELEASES)
-def test_upgrade_and_roll_back(cluster, release, tmp_path):
+@pytest.mark.parametrize(
+    ("tool", "release"), [*(("helm", one) for one in revisions.RELEASES), ("kubectl", revisions.RELEASES[-1])]
+)
+def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     old = revisions.extract(release, tmp_path)
     for tree, tag in ((old, release), (product.ROOT, "new")):
         for name, application in (("operator", archives.OPERATOR), ("driver", archives.DRIVER)):
             cluster.load(archives.application_archive(application, tree, f"{REGISTRY}/{name}:{tag}"))
     run = functools.partial(manual.run, cluster, programs=[helm.program()], REGISTRY=REGISTRY, TAG="new")
-    upgrade_operator, upgrade_driver = manual.steps("Upgrade the operator"), manual.steps("Upgrade a driver")
-    undo_driver, undo_operator = manual.steps("Roll back")
+    preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
+    upgrade_operator = [preflight, with_helm if tool == "helm" else with_kubectl]
+    upgrade_driver = manual.steps("Upgrade a driver") + manual.steps("Upgrade from 0.1.0")
+    undo_driver, undo_operator = manual.steps("Undo")
+    if tool == "kubectl":
+        undo_operator = f"cd {old}\nTAG={release}\n{with_kubectl}"
 
-    run(INSTALL, upgrade_driver[0], checkout=old, TAG=release)
+    run(INSTALL if tool == "helm" else with_kubectl, upgrade_driver[0], checkout=old, TAG=release)
     pods = Pods(cluster, "default")
     for subnet in "ab":
         pods.start(f"keep-{subnet}", subnet)
@@ -72,9 +78,9 @@ def test_upgrade_and_roll_back(cluster, release, tmp_path):
         pods.start(name, "b")
         joins(name)
     webhook = f"/apis/apps/v1/namespaces/{product.NAMESPACE}/deployments/sharing-affinity-webhook"
-    assert cluster.request("GET", webhook)["spec"]["replicas"] == 1
+    assert cluster.request("GET", webhook)["spec"]["replicas"] == (1 if tool == "helm" else 2)
 
-    if release == revisions.RELEASES[-1]:
+    if (tool, release) == ("helm", revisions.RELEASES[-1]):
         run("helm uninstall sharing-affinity --namespace sharing-affinity-system --wait", INSTALL)
         pods.start("installed-again", "b")
         joins("installed-again")
