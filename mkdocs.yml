@@ -3,6 +3,16 @@ site_name: Sharing affinity for Kubernetes
 docs_dir: docs
 hooks: [tools/pages.py]
 site_dir: .cache/site
+# Messages of earlier releases name these files, so each points to its page. The site has redirects instead.
+exclude_docs: |
+  /autoscaling.md
+  /cel.md
+  /drivers.md
+  /extended-resources.md
+  /install.md
+  /kueue.md
+  /uninstall.md
+  /upgrade.md
 theme:
   name: material
   font: false # nothing is fetched from elsewhere, neither when it is built nor when it is read

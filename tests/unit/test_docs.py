@@ -20,8 +20,10 @@ from tools import reference
 
 ROOT = Path(__file__).parents[2]
 TROUBLESHOOTING = ROOT / "docs/troubleshooting.md"
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-ALL_PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "e2e/README.md", *PAGES[1:]]
+SITE = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
+POINTERS = [ROOT / f"docs{name}" for name in SITE["exclude_docs"].split()]
+PAGES = [ROOT / "README.md", *sorted(set((ROOT / "docs").rglob("*.md")) - set(POINTERS))]
+ALL_PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("e*/README.md")), *PAGES[1:], *POINTERS]
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 DRIVER = "driver/affinity_driver"
 CAMEL = re.compile(r"(?:[A-Z][a-z]+)+")
@@ -86,8 +88,7 @@ def test_every_alert_has_an_entry() -> None:
 
 @pytest.mark.parametrize("page", PAGES[1:], ids=lambda path: path.name)
 def test_every_page_is_in_the_site(page: Path) -> None:
-    site = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
-    assert str(page.relative_to(ROOT / "docs")) in str(site["nav"])
+    assert str(page.relative_to(ROOT / "docs")) in str(SITE["nav"])
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: path.name)
@@ -100,17 +101,37 @@ def test_reference_pages_follow_the_code() -> None:
     assert reference.outdated() == [], "run: python -m tools.reference"
 
 
-def test_the_site_builds_without_warnings(tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", str(tmp_path)]
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The folder of the site, with the warnings of the build in `build.log`."""
+    folder = tmp_path_factory.mktemp("site")
+    command = [sys.executable, "-m", "mkdocs", "build", "--site-dir", str(folder)]
     run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
     assert run.returncode == 0, run.stdout + run.stderr
-    home = (tmp_path / "index.html").read_text()
+    (folder / "build.log").write_text(run.stderr)
+    return folder
+
+
+def test_the_site_builds_without_warnings(site: Path) -> None:
+    assert re.findall(r"(?:WARNING|ERROR) +- .*", (site / "build.log").read_text()) == []
+    home = (site / "index.html").read_text()
     # Pages load nothing from other servers.
     assert "fonts.googleapis" not in home
     # Parts of README are pages of the site.
     assert 'id="use-it-if"' in home
-    assert 'id="share-a-device"' in (tmp_path / "quick-start/index.html").read_text()
-    assert 'href="../../security/#priorities"' in (tmp_path / "tasks/preemption/index.html").read_text()
+    assert 'id="share-a-device"' in (site / "quick-start/index.html").read_text()
+    assert any('href="../../security/#' in page.read_text() for page in site.glob("tasks/*/index.html"))
+
+
+def test_old_addresses_of_the_site_lead_somewhere(site: Path) -> None:
+    lost = []
+    for line in (ROOT / "tests/compatibility/addresses.txt").read_text().splitlines()[1:]:
+        name, *anchors = line.split()
+        html = (site / name).read_text(errors="replace")
+        if redirect := re.search(r'http-equiv="refresh" content="0; url=([^"]+)"', html):
+            html = ((site / name).parent / redirect[1] / "index.html").read_text()
+        lost += [f"{name}#{anchor}" for anchor in anchors if f' id="{anchor}"' not in html]
+    assert not lost, f'keep the heading, or add <a id="..."></a>: {" ".join(lost)}'
 
 
 def leads_somewhere(folder: Path, link: str) -> bool:
@@ -141,6 +162,25 @@ def test_pages_that_code_and_alerts_name_exist() -> None:
     links = set(subprocess.check_output(search, cwd=ROOT, text=True).split())
     assert "docs/troubleshooting.md#sharingaffinitynoleader" in links
     assert [link for link in links if not leads_somewhere(ROOT, link)] == []
+
+
+@pytest.mark.parametrize(
+    "link",
+    [
+        "autoscaling.md",
+        "cel.md",
+        "drivers.md",
+        "extended-resources.md",
+        "install.md",
+        "kueue.md",
+        "limitations.md#other-schedulers",
+        "troubleshooting.md",
+        "uninstall.md",
+        "upgrade.md#finish-the-upgrade",
+    ],
+)
+def test_pages_that_released_messages_name_exist(link: str) -> None:
+    assert leads_somewhere(ROOT / "docs", link)
 
 
 def test_only_the_table_of_releases_names_commits() -> None:
