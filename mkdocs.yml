@@ -28,6 +28,7 @@ theme:
       scheme: default
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
+extra_css: [site.css]
 plugins:
   - search
   - redirects:
@@ -128,6 +129,8 @@ nav:
       - Commands: reference/commands.md
       - Helm values: reference/helm-values.md
       - Metrics: reference/metrics.md
+      - Glossary: reference/glossary.md
+      - What was tested: reference/tested.md
   - Contribute:
       - Contribute: contributing.md
       - Design: design/index.md

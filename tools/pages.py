@@ -39,9 +39,9 @@ def section(name: str, anchor: str = "") -> str:
     if anchor:
         named = {_anchor(part.split("\n", 1)[0]): part for part in parts[1:]}
         text = {_anchor(title): parts[0], **named}[anchor]
-    text = text.replace("](docs/", "](")
     # What is neither a page nor on the web has no address here; its name stays.
-    return re.sub(r"\[([^\]]*)\]\((?!https?:|#|[\w/-]+\.md|images/)[^)]*\)", r"\1", text).strip()
+    text = re.sub(r"\[([^\]]*)\]\((?!https?:|#|docs/)[^)]*\)", r"\1", text)
+    return text.replace("](docs/", "](").strip()
 
 
 def _anchor(heading: str) -> str:

@@ -40,12 +40,10 @@ def calls(folder: str) -> Iterator[tuple[str, ast.Call]]:
                 yield called.attr if isinstance(called, ast.Attribute) else getattr(called, "id", ""), node
 
 
-def entries(section: str) -> list[str]:
-    """The headings of one section of the troubleshooting page."""
-    text = TROUBLESHOOTING.read_text()
-    found = re.search(rf"^## {section}$(.*?)(?=^## |\Z)", text, re.MULTILINE | re.DOTALL)
-    assert found, f"no section {section}"
-    return re.findall(r"^### (.+)$", found[1], re.MULTILINE)
+def indexed(section: str) -> set[str]:
+    """The reasons in one list of the index. Each links to the anchor of its name."""
+    text = TROUBLESHOOTING.read_text().split(f"\n### {section}\n")[1].split("\n#")[0]
+    return {name for name, anchor in re.findall(r"\[(\w+)\]\(#(\w+)\)", text) if anchor == name.lower()}
 
 
 def event_reasons() -> set[str]:
@@ -72,18 +70,18 @@ def condition_reasons() -> set[str]:
 
 
 def test_every_event_has_an_entry() -> None:
-    assert set(entries("Events")) == event_reasons()
+    assert indexed("Events") == event_reasons()
 
 
 def test_every_condition_reason_has_an_entry() -> None:
     # A reason that is an Event as well has one entry, there.
-    assert set(entries("Conditions")) == condition_reasons() - set(entries("Events"))
+    assert indexed("Conditions") == condition_reasons() - indexed("Events")
 
 
 def test_every_alert_has_an_entry() -> None:
     rules = yaml.safe_load((ROOT / "manifests/monitoring/rules.yaml").read_text())["spec"]["groups"]
     alerts = {rule["alert"] for group in rules for rule in group["rules"] if "alert" in rule}
-    assert set(entries("Alerts")) == alerts
+    assert set(re.findall(r"^### (SharingAffinity\w+)$", TROUBLESHOOTING.read_text(), re.MULTILINE)) == alerts
 
 
 @pytest.mark.parametrize("page", PAGES[1:], ids=lambda path: path.name)
@@ -95,6 +93,16 @@ def test_every_page_is_in_the_site(page: Path) -> None:
 def test_code_fits_the_page(page: Path) -> None:
     blocks = FENCED.findall(page.read_text())
     assert [line for block in blocks for line in block.splitlines() if len(line) > 90] == []
+
+
+@pytest.mark.parametrize("name", ["README.md", "docs/concepts.md"])
+def test_the_first_example_is_the_file_that_it_names(name: str) -> None:
+    shown = set(re.findall(r"```yaml\n(.*?)```", (ROOT / name).read_text(), re.DOTALL))
+    assert {yaml.safe_load(text)["kind"] for text in shown} >= {
+        "ResourceClaimTemplate",
+        "SharingAffinityDriver",
+    }
+    assert shown <= set((ROOT / "examples/two-subnets.yaml").read_text().split("---\n"))
 
 
 def test_reference_pages_follow_the_code() -> None:
