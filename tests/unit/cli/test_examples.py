@@ -22,7 +22,7 @@ PROMPT = "$ sharing-affinity "
 
 def shown() -> Iterator[tuple[str, list[str]]]:
     """Commands and the output that follows them."""
-    pages = "".join(path.read_text() for path in sorted((ROOT / "docs").rglob("*.md")))
+    pages = "".join(path.read_text() for path in (ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))))
     for block in re.findall(r"```console\n(.*?)```", pages, re.DOTALL):
         for part in block.split("$ ")[1:]:
             line, *output = part.rstrip("\n").split("\n")
