@@ -80,62 +80,70 @@ markdown_extensions:
   - pymdownx.highlight
   - pymdownx.superfences
 nav:
-  - Start:
-      - What and why: index.md
-      - Quick start: quick-start.md
-      - Concepts: concepts.md
-  - Use:
-      - Use shared devices: tasks/shared-devices.md
-      - Change a setting: tasks/change-a-setting.md
-      - Where pods land: tasks/placement.md
-      - Important pods get a device: tasks/preemption.md
-      - Full devices: tasks/density.md
-      - A GPU trace: design/gpu-trace.md
-      - How rollouts get devices: reference/rollouts.md
-      - My pod is pending: tasks/pending.md
-      - Try manifests: tasks/files.md
-  - Operate:
-      - Install: tasks/install.md
-      - Platforms: tasks/platforms.md
-      - Upgrade and roll back: tasks/upgrade.md
-      - Kubernetes versions: reference/kubernetes-versions.md
-      - Back up and restore: tasks/backup.md
-      - Uninstall: tasks/uninstall.md
-      - Move to the native feature: tasks/native.md
-      - Monitoring: tasks/monitoring.md
-      - Capacity: tasks/capacity.md
-      - Limit what tenants can lock: tasks/lock-limits.md
-      - Autoscaling: tasks/autoscaling.md
-      - Extended resources: tasks/extended-resources.md
-      - Beside other programs: reference/neighbours.md
-      - Kueue: tasks/kueue.md
-      - Drain a device: tasks/drain.md
-      - Upgrade nodes: tasks/upgrade-nodes.md
-      - Security: security.md
-      - Limitations: limitations.md
-  - Drivers:
-      - Drivers: tasks/drivers.md
-      - Share NVIDIA GPUs: tasks/nvidia.md
-      - Recipes for network drivers: tasks/network-recipes.md
-      - Write extractors: tasks/cel.md
-      - Driver contract: reference/driver-contract.md
-      - Write a driver in Python: tasks/python-driver.md
-      - Give containers a device: tasks/real-hardware.md
+  - Overview: index.md
+  - quick-start.md
+  - Concepts:
+      - concepts.md
+      - limitations.md
+  - Tasks:
+      - Run workloads:
+          - tasks/shared-devices.md
+          - tasks/change-a-setting.md
+          - tasks/placement.md
+          - tasks/pending.md
+          - tasks/files.md
+      - Set up:
+          - tasks/install.md
+          - tasks/platforms.md
+          - tasks/drivers.md
+          - tasks/cel.md
+          - tasks/nvidia.md
+          - tasks/network-recipes.md
+          - tasks/extended-resources.md
+      - Manage capacity:
+          - tasks/capacity.md
+          - tasks/lock-limits.md
+          - tasks/preemption.md
+          - tasks/density.md
+          - tasks/autoscaling.md
+          - tasks/kueue.md
+      - Maintain:
+          - tasks/monitoring.md
+          - tasks/drain.md
+          - tasks/upgrade-nodes.md
+          - tasks/backup.md
+          - tasks/upgrade.md
+          - tasks/native.md
+          - tasks/uninstall.md
+      - Write a driver:
+          - tasks/python-driver.md
+          - tasks/real-hardware.md
+  - troubleshooting.md
   - Reference:
-      - Troubleshooting: troubleshooting.md
-      - Credentials: reference/credentials.md
-      - Compatibility: reference/compatibility.md
-      - Custom resources: reference/custom-resources.md
-      - Commands: reference/commands.md
-      - Helm values: reference/helm-values.md
-      - Metrics: reference/metrics.md
-      - Glossary: reference/glossary.md
-      - What was tested: reference/tested.md
+      - Interfaces:
+          - reference/commands.md
+          - reference/custom-resources.md
+          - reference/helm-values.md
+          - reference/metrics.md
+          - reference/glossary.md
+      - Workloads:
+          - reference/rollouts.md
+      - Clusters:
+          - reference/credentials.md
+          - reference/neighbours.md
+          - security.md
+      - Drivers:
+          - reference/driver-contract.md
+      - Support:
+          - reference/kubernetes-versions.md
+          - reference/compatibility.md
+          - reference/tested.md
   - Contribute:
-      - Contribute: contributing.md
-      - Design: design/index.md
-      - Decisions: design/decisions.md
-      - Benchmarks: design/benchmarks.md
+      - contributing.md
+      - design/index.md
+      - design/decisions.md
+      - design/benchmarks.md
+      - design/gpu-trace.md
 validation:
   omitted_files: warn
   absolute_links: warn

@@ -15,6 +15,7 @@ import yaml
 
 from affinity_driver.claims.status import REFUSALS
 from e2e.revisions import RELEASES
+from sharing_affinity import __version__
 from sharing_affinity.api.reasons import CONDITION_REASONS, EVENT_REASONS, PoolState
 from tools import reference
 
@@ -24,6 +25,7 @@ SITE = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
 POINTERS = [ROOT / f"docs{name}" for name in SITE["exclude_docs"].split()]
 PAGES = [ROOT / "README.md", *sorted(set((ROOT / "docs").rglob("*.md")) - set(POINTERS))]
 ALL_PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("e*/README.md")), *PAGES[1:], *POINTERS]
+TASKS = sorted((ROOT / "docs/tasks").glob("*.md"))
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 DRIVER = "driver/affinity_driver"
 CAMEL = re.compile(r"(?:[A-Z][a-z]+)+")
@@ -189,6 +191,39 @@ def test_pages_that_code_and_alerts_name_exist() -> None:
 )
 def test_pages_that_released_messages_name_exist(link: str) -> None:
     assert leads_somewhere(ROOT / "docs", link)
+
+
+@pytest.mark.parametrize("page", TASKS, ids=lambda path: path.name)
+def test_a_task_says_what_it_needs_and_how_to_undo_it(page: Path) -> None:
+    wanted = ["Before you begin", "Undo", "What's next"]
+    headings = re.findall(r"^## (.+)$", FENCED.sub("", page.read_text()), re.MULTILINE)
+    assert [heading for heading in headings if heading in wanted] == wanted
+
+
+@pytest.mark.parametrize(
+    "page",
+    [*TASKS, *(page for page in PAGES if page.parent in (ROOT, ROOT / "docs"))],
+    ids=lambda path: path.name,
+)
+def test_pages_for_newcomers_do_not_use_the_words_of_the_design(page: Path) -> None:
+    """Code and addresses may have them. A Service is Kubernetes' own, and "the rest" is plain English."""
+    prose = re.sub(r"`[^`\n]*`|\]\([^)]*\)|<[^>\n]*>", "", FENCED.sub("", page.read_text()))
+    words = (
+        r"(?<!the )rest|guard|record|sample|leader|plan|second fence|(?:ask|keep|block) pod(?!s)|pause pod"
+        r"|withheld|withdrawn|(?-i:service)(?! account| mesh)"
+    )
+    assert re.findall(rf"\b(?:{words})s?\b", prose, re.IGNORECASE) == []
+
+
+def test_only_three_pages_name_old_releases() -> None:
+    table = (ROOT / "docs/reference/compatibility.md").read_text()
+    versions = set(re.findall(r"^\| (\d+\.\d+\.\d+)", table, re.MULTILINE)) - {__version__}
+    found = {
+        str(page.relative_to(ROOT))
+        for page in ALL_PAGES
+        if versions.intersection(re.findall(r"\d+(?:\.\d+)+", FENCED.sub("", page.read_text())))
+    }
+    assert found == {"CHANGELOG.md", "docs/reference/compatibility.md", "docs/tasks/upgrade.md"}
 
 
 def test_only_the_table_of_releases_names_commits() -> None:
