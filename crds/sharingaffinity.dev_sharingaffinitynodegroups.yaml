@@ -59,7 +59,7 @@ spec:
           description: |-
             SharingAffinityNodeGroup names nodes with shared devices that Karpenter or Cluster Autoscaler manages. The
             operator asks for nodes when pods wait for a device, and keeps each node until its last holder ends. It
-            does so with pause pods, which are deleted with this object.
+            does so with placeholder pods, which are deleted with this object.
           type: object
           required: [spec]
           x-kubernetes-validations:
@@ -77,7 +77,7 @@ spec:
               required: [autoscaler, deviceClassNames, nodeSelector, maxNodes]
               properties:
                 autoscaler:
-                  description: The autoscaler that adds and removes the nodes. Each needs another form of pause pods.
+                  description: The autoscaler that adds and removes the nodes. Each needs another form of placeholder pods.
                   type: string
                   enum: [Karpenter, ClusterAutoscaler]
                 deviceClassNames:
@@ -132,7 +132,7 @@ spec:
                           - rule: >-
                               !(self in ['node.kubernetes.io/unschedulable', 'node.kubernetes.io/not-ready',
                               'karpenter.sh/disrupted', 'ToBeDeletedByClusterAutoscaler'])
-                            message: remove this toleration; with it, pause pods go to unusable nodes, and no node is added
+                            message: remove this toleration; with it, placeholder pods go to unusable nodes, and no node is added
                       operator:
                         description: Equal, the default, compares the value. Exists tolerates any value.
                         type: string

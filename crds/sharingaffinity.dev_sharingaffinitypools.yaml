@@ -171,7 +171,7 @@ spec:
                         description: |-
                           Clean: no claim uses the device. Locked: claims with the same keys use it.
                           Unreconstructable: the keys of its claims are unknown or differ, so it takes no new claims.
-                          Unknown: claims use it, but the driver has withdrawn it, or the pool is incomplete.
+                          Unknown: claims use it, but the driver no longer publishes it, or the pool is incomplete.
                         type: string
                         enum: [Clean, Locked, Unreconstructable, Unknown]
                       message:

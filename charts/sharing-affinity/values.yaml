@@ -92,9 +92,9 @@ policies:
 
 # For Karpenter and Cluster Autoscaler; it does not scale the operator.
 autoscaling:
-  # Let the operator create the pause pods of SharingAffinityNodeGroups, in the namespace sharing-affinity-placeholders.
+  # Let the operator create the placeholder pods of SharingAffinityNodeGroups, in the namespace sharing-affinity-placeholders.
   enabled: false
-  # The image of the pause pods, with tag or digest. Empty: registry.k8s.io/pause:3.10.
+  # The image of the placeholder pods, with tag or digest. Empty: registry.k8s.io/pause:3.10.
   image: ""
 
 extendedResources:

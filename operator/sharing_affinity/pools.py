@@ -307,7 +307,7 @@ def _without_unknown(facts: _Facts, rules: Sequence[TaintRule], rule_fences: boo
 def _gate_off(facts: _Facts) -> _Verdict | None:
     if not facts.affinity or facts.gate:
         return None
-    message = "the feature gate DRASharingAffinity is off; its devices are withheld"
+    message = "the feature gate DRASharingAffinity is off; its devices are unusable"
     return _Verdict(PoolState.GATE_OFF, message)
 
 

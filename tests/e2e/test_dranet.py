@@ -170,14 +170,14 @@ def test_a_pod_waits_while_all_nics_are_withdrawn(tenant, drivers):
 
     tenant.start("waiter", nics())
 
-    told = f"driver {DRIVER} has withdrawn 16 device(s) that are in use"
+    told = f"driver {DRIVER} no longer publishes 16 device(s) that are in use"
     wait_for("an Event", lambda: told in str(tenant.get(f"/api/v1/namespaces/{tenant.namespace}/events")))
     assert told in " ".join(tenant.ask("explain", "pod", "waiter", "-n", tenant.namespace).split())
     assert holders(tenant) == {link: [name] for name, links in pods.items() for link in links}
     (capacity,) = json.loads(tenant.ask("capacity", "--driver", DRIVER, "-o", "json"))["drivers"]
     assert [(one["category"], one["cause"]) for one in capacity["waiting"]] == [("shortage", "WITHDRAWN")]
     assert capacity["unusable"] == {"Withdrawn": 16}
-    assert "2 of 2 pools are usable; 16 device(s) are in use, and withdrawn" in " ".join(
+    assert "2 of 2 pools are usable; 16 device(s) are in use, but no longer published" in " ".join(
         tenant.ask("doctor", "--driver", DRIVER).split()
     )
 

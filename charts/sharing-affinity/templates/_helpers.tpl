@@ -15,13 +15,13 @@
 {{- end }}
 {{- if .Values.operator.repack }}
 {{- if regexMatch "--pod-conditions[= ](?i:false)" (join " " .Values.operator.extraArgs) }}
-{{- fail "repacking stores its plans in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
+{{- fail "repacking stores its progress in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
 {{- end }}
 - --repack=true
 {{- end }}
 {{- if (.Values.autoscaling).enabled }}
 {{- if contains "--placeholder-" (join " " .Values.operator.extraArgs) }}
-{{- fail "the policy for pause pods does not follow operator.extraArgs: remove --placeholder-*, and set autoscaling.image" }}
+{{- fail "the policy for placeholder pods does not follow operator.extraArgs: remove --placeholder-*, and set autoscaling.image" }}
 {{- end }}
 {{- with .Values.autoscaling.image }}
 - {{ printf "--placeholder-image=%s" . | quote }}
@@ -44,7 +44,7 @@
 {{- end }}
 {{- $evicts := or (eq $mode "evict") (regexMatch "--lock-preemption[= ]evict" $extra) }}
 {{- if and $evicts (regexMatch "--pod-conditions[= ](?i:false)" $extra) }}
-{{- fail "the mode evict stores its plans in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
+{{- fail "the mode evict stores its progress in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
 {{- end }}
 {{- if ne $mode "off" }}{{ $mode }}{{ end }}
 {{- end }}

@@ -60,7 +60,7 @@ subjects:
   namespace: {{ include "sharing-affinity.namespace" . }}
 ---
 apiVersion: scheduling.k8s.io/v1
-description: Pause pods of SharingAffinityNodeGroups. They give way to other pods and preempt none.
+description: Placeholder pods of SharingAffinityNodeGroups. They give way to other pods and preempt none.
 kind: PriorityClass
 metadata:
   name: sharing-affinity-placeholder

@@ -315,7 +315,7 @@ spec:
         description: |-
           SharingAffinityNodeGroup names nodes with shared devices that Karpenter or Cluster Autoscaler manages. The
           operator asks for nodes when pods wait for a device, and keeps each node until its last holder ends. It
-          does so with pause pods, which are deleted with this object.
+          does so with placeholder pods, which are deleted with this object.
         properties:
           apiVersion:
             type: string
@@ -326,7 +326,7 @@ spec:
           spec:
             properties:
               autoscaler:
-                description: The autoscaler that adds and removes the nodes. Each needs another form of pause pods.
+                description: The autoscaler that adds and removes the nodes. Each needs another form of placeholder pods.
                 enum:
                 - Karpenter
                 - ClusterAutoscaler
@@ -405,7 +405,7 @@ spec:
                       x-kubernetes-validations:
                       - message: must be the key of a taint, such as example.com/nics
                         rule: '!format.qualifiedName().validate(self).hasValue()'
-                      - message: remove this toleration; with it, pause pods go to unusable nodes, and no node is added
+                      - message: remove this toleration; with it, placeholder pods go to unusable nodes, and no node is added
                         rule: '!(self in [''node.kubernetes.io/unschedulable'', ''node.kubernetes.io/not-ready'', ''karpenter.sh/disrupted'', ''ToBeDeletedByClusterAutoscaler''])'
                     operator:
                       description: Equal, the default, compares the value. Exists tolerates any value.
@@ -762,7 +762,7 @@ spec:
                       description: |-
                         Clean: no claim uses the device. Locked: claims with the same keys use it.
                         Unreconstructable: the keys of its claims are unknown or differ, so it takes no new claims.
-                        Unknown: claims use it, but the driver has withdrawn it, or the pool is incomplete.
+                        Unknown: claims use it, but the driver no longer publishes it, or the pool is incomplete.
                       enum:
                       - Clean
                       - Locked

@@ -168,7 +168,7 @@ data:
         {
           "id": 4,
           "type": "stat",
-          "title": "Unreconstructable",
+          "title": "Unknown locks",
           "description": "Devices that take no new claims because the keys of their holders are unknown or differ.",
           "gridPos": {
             "x": 8,
@@ -538,6 +538,10 @@ data:
                       "mode": "fixed",
                       "fixedColor": "#8e8e8e"
                     }
+                  },
+                  {
+                    "id": "displayName",
+                    "value": "left to kube-scheduler"
                   }
                 ]
               },
@@ -833,7 +837,7 @@ data:
           "id": 31,
           "type": "timeseries",
           "title": "Devices by driver",
-          "description": "Unusable devices are cordoned or tainted, have an unknown lock, or belong to a withheld pool or a cordoned node.",
+          "description": "Unusable devices are cordoned or tainted, have an unknown lock, or belong to an unusable pool or a cordoned node.",
           "gridPos": {
             "x": 0,
             "y": 14,
@@ -1176,7 +1180,100 @@ data:
               "mode": "multi",
               "sort": "desc"
             }
-          }
+          },
+          "transformations": [
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(TAINTED_LATELY\\)",
+                "renamePattern": "$1(device was just tainted)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(COOL_DOWN\\)",
+                "renamePattern": "$1(claim was just deallocated)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(REFUSED_BEFORE\\)",
+                "renamePattern": "$1(kube-scheduler refused the node)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(EARLIER_BINDS\\)",
+                "renamePattern": "$1(other pods are not bound yet)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(UNSETTLED\\)",
+                "renamePattern": "$1(a write is unconfirmed)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(ROOM_KEPT\\)",
+                "renamePattern": "$1(old pod is still ending)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(KEPT_OUT\\)",
+                "renamePattern": "$1(device is closed)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(KEPT_FOR_SUCCESSORS\\)",
+                "renamePattern": "$1(device is kept for a rollout)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(TOGETHER\\)",
+                "renamePattern": "$1(requests do not fit together)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(WITHHELD\\)",
+                "renamePattern": "$1(extractor fails)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(WITHDRAWN_DEVICE\\)",
+                "renamePattern": "$1(device is not published)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(NO_POOL\\)",
+                "renamePattern": "$1(pool is unusable)"
+              }
+            },
+            {
+              "id": "renameByRegex",
+              "options": {
+                "regex": "(.*)\\(ORDINARY_CLAIMS\\)",
+                "renamePattern": "$1(other claims do not fit)"
+              }
+            }
+          ]
         },
         {
           "id": 34,
@@ -1758,6 +1855,10 @@ data:
                       "mode": "fixed",
                       "fixedColor": "#8e8e8e"
                     }
+                  },
+                  {
+                    "id": "displayName",
+                    "value": "left to kube-scheduler"
                   }
                 ]
               },
@@ -3013,7 +3114,7 @@ data:
           "id": 28,
           "type": "timeseries",
           "title": "Closings",
-          "description": "Devices that were closed, and plans that ended before their pod got its devices. If most end as stalled, the holders do not leave, and closing does not help.",
+          "description": "Devices that were closed, and those that were reopened before their pod got them. If most end as stalled, the holders do not leave, and closing does not help.",
           "gridPos": {
             "x": 8,
             "y": 75,
@@ -3138,8 +3239,8 @@ data:
         {
           "id": 41,
           "type": "timeseries",
-          "title": "Could be won",
-          "description": "Locked devices that would be clean if the holders of each lock were packed. This is the most that repacking can win; sharing-affinity capacity plays the moves.",
+          "title": "Devices that could be freed",
+          "description": "Locked devices that would be clean if the holders of each lock were packed. This is the most that repacking can free; sharing-affinity capacity simulates the moves.",
           "gridPos": {
             "x": 0,
             "y": 84,
@@ -3191,7 +3292,7 @@ data:
         {
           "id": 42,
           "type": "timeseries",
-          "title": "Won in the last hour",
+          "title": "Freed in the last hour",
           "description": "Devices that waiting pods got by repacking, and the pods that were moved for it. Always 0 without --repack.",
           "gridPos": {
             "x": 12,

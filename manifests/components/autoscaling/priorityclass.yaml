@@ -7,4 +7,4 @@ metadata:
 # Below the pods of users. Cluster Autoscaler adds no node for a pod below -10.
 value: -1
 preemptionPolicy: Never
-description: Pause pods of SharingAffinityNodeGroups. They give way to other pods and preempt none.
+description: Placeholder pods of SharingAffinityNodeGroups. They give way to other pods and preempt none.

@@ -172,7 +172,7 @@ class Cause(Enum):
         Actor.DRIVER,
     )
     WITHDRAWN = (
-        "no published device matches request {request}, and driver {driver} has withdrawn {devices} "
+        "no published device matches request {request}, and driver {driver} no longer publishes {devices} "
         "device(s) that are in use",
         "wait until one is released; `kubectl sharing-affinity locks` lists their holders",
         Actor.NOBODY,
@@ -394,7 +394,7 @@ class Cause(Enum):
     )
     EVICTED_IN_VAIN = (
         "pods were evicted for this pod before, and it did not get their device",
-        "wait; it may evict again after a rest",
+        "wait; the operator tries again after a back-off",
         Actor.NOBODY,
     )
     COULD_CLOSE = (
@@ -417,7 +417,7 @@ class Cause(Enum):
         "replicas are spread over {devices} more device(s) than they need, but repacking cannot free one for "
         "this pod now{why}",
         "`kubectl sharing-affinity capacity` says whether a drain would help; with a lower --spread-devices, "
-        "new services lock fewer devices",
+        "new workloads lock fewer devices",
         Actor.ADMINISTRATOR,
     )
     SHARE_CLOSED = (
@@ -461,7 +461,7 @@ class Cause(Enum):
         Actor.OWNER,
     )
     GATE_OFF = (
-        "driver {driver}: pool {pool} is withheld, because the feature gate DRASharingAffinity is off",
+        "driver {driver}: pool {pool} is unusable, because the feature gate DRASharingAffinity is off",
         "turn the feature gate on in the operator",
         Actor.ADMINISTRATOR,
     )
@@ -529,7 +529,7 @@ class Cause(Enum):
     TOO_LARGE = ("device has less {capacity} than the claim asks for", "ask for less", Actor.OWNER)
     IN_USE = ("device is in use", "wait until it is released, or add devices", Actor.NOBODY)
     WITHDRAWN_DEVICE = (
-        "device is in use, and driver {driver} has withdrawn it",
+        "device is in use, and driver {driver} no longer publishes it",
         "wait until it is released, or add devices",
         Actor.NOBODY,
     )
@@ -673,7 +673,7 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     CLOSED = (
-        "node(s) whose matching devices are locked to other values, used up or withheld",
+        "node(s) whose matching devices are locked to other values, used up or unusable",
         "wait until a device is free or locked to the same values, or add devices",
         Actor.NOBODY,
     )

@@ -21,8 +21,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser = subparsers.add_parser(
         "cleanup",
         help="remove what an uninstalled operator left behind",
-        description="List what an uninstalled operator left behind: records on claims, unused allocations, "
-        "conditions, pause pods, pool views, DeviceTaintRules, the parameter of the policies, the Lease. "
+        description="List what an uninstalled operator left behind: its annotation on claims, unused "
+        "allocations, conditions, placeholder pods, SharingAffinityPools, DeviceTaintRules, the parameter of "
+        "the policies, the Lease. "
         "With --yes, remove it. Allocations in use stay. Cordons of devices, and the rule of a driver that "
         "still has a SharingAffinityDriver, are listed, and stay.",
         epilog="Exit code: 0 if nothing is left, 1 if something is, or if an operator still runs.",
@@ -111,7 +112,7 @@ def _show(
     # Without the policies, an adopted driver would lose its second fence.
     if any("ValidatingAdmissionPolicy" in p for p in problems) and not any(one.obstacle for one in found):
         print(
-            "an admission policy protects the records; "
+            "an admission policy protects the claims; "
             "run kubectl delete -k manifests/policies, then this again"
         )
     if rows and not args.yes:

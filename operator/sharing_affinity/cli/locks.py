@@ -159,7 +159,7 @@ def show(
     else:
         print("no affinity pools found")
     if withdrawn := sum(device.reason == WITHDRAWN for locks in wanted for device in locks.devices):
-        print(f"{withdrawn} device(s) are in use, and withdrawn by their driver; their claims keep them")
+        print(f"{withdrawn} device(s) are in use, but no longer published; their claims keep them")
     for locks in wanted:
         name = f"{locks.driver}/{locks.pool}"
         for device in locks.devices:

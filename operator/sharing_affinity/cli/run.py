@@ -139,7 +139,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "--placeholder-namespace",
         metavar="NAME",
         default="sharing-affinity-placeholders",
-        help="namespace of the pause pods of SharingAffinityNodeGroups" + _DEFAULT,
+        help="namespace of the placeholder pods of SharingAffinityNodeGroups" + _DEFAULT,
     )
     add(
         "--placeholder-image",
@@ -220,7 +220,7 @@ def run(args: argparse.Namespace) -> int:
     if (args.lock_preemption == "evict" or args.repack) and not args.pod_conditions:
         raise CommandError(
             f"{'--repack=true' if args.repack else '--lock-preemption=evict'} needs --pod-conditions=true: a "
-            "condition of the waiting pod stores the plan, so that the next leader does not evict again"
+            "condition of the waiting pod stores the progress, so that a restart repeats no eviction"
         )
     try:
         gates: dict[str, Any] = parse_gates(args.feature_gates)

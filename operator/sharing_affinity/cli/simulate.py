@@ -12,7 +12,7 @@ from sharing_affinity.command_errors import GOOD
 _EPILOG = """\
 examples:
   sharing-affinity simulate -f examples/nic-subnet.yaml
-  sharing-affinity simulate -R -f manifests/
+  sharing-affinity simulate -R -f my-app/
   sharing-affinity simulate -f nodes.yaml -k overlays/production
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
   sharing-affinity simulate --cluster -f new.yaml --lock-preemption=evict
@@ -96,7 +96,7 @@ def load_files(args: argparse.Namespace, options: Any) -> Any:
 
 def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _arguments
-    from sharing_affinity.cli._printing import formats, plans, rankings
+    from sharing_affinity.cli._printing import explanations, formats, plans, rankings
     from sharing_affinity.engine import Placed
     from sharing_affinity.inspection import controller_manager, foresight, in_turn, offline, workloads
     from sharing_affinity.manifests.documents import warn
@@ -124,7 +124,12 @@ def run(args: argparse.Namespace) -> int:
         "Pods",
         ("POD", "NODE", "REASON", "MESSAGE"),
         (
-            (f"{p['namespace']}/{p['name']}", p["node"] or "-", p["reason"], p["message"])
+            (
+                f"{p['namespace']}/{p['name']}",
+                p["node"] or "-",
+                explanations.event_reason(p) or "-",
+                p["message"],
+            )
             for p in content["pods"]
         ),
     )

@@ -501,7 +501,7 @@ class Holder:
 
 EXTRACTING: Final = "its keys are still being extracted"
 """The reason of a lock that will be known in a moment."""
-WITHDRAWN: Final = "it is in use, and its driver has withdrawn it; its claims keep it"
+WITHDRAWN: Final = "it is in use, and its driver no longer publishes it; its claims keep it"
 """The reason of a held device that its complete pool does not list, or whose pool has no slices."""
 
 

@@ -61,9 +61,9 @@ _DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, CONFIG_MAPS, LEASES, PODS, TEMPLAT
 class Action(StrEnum):
     """How a leftover is removed."""
 
-    FREE = "free the allocation, which no pod uses, and take record and finalizer off"
-    REFUTE = "take record and finalizer off: the claim has no allocation"
-    DISOWN = "take the record off; allocation and finalizer stay with the pods that use them"
+    FREE = "free the allocation, which no pod uses, and remove annotation and finalizer"
+    REFUTE = "remove annotation and finalizer: the claim has no allocation"
+    DISOWN = "remove the annotation; allocation and finalizer stay with the pods that use them"
     CONDITIONS = "take the operator's conditions off"
     UNMARK = "remove the mark that was set to wake the pod"
     DELETE = "delete"

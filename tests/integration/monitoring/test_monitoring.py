@@ -12,6 +12,7 @@ from prometheus_client import generate_latest
 from affinity_driver.metrics import Metrics as DriverMetrics
 from e2e import helm
 from e2e.cluster import Cluster
+from sharing_affinity.api.findings import Cause
 from tools import chart
 
 #: KEP-5981, "Are there any missing metrics": the names exactly.
@@ -179,3 +180,10 @@ def test_panels_do_not_overlap() -> None:
             for y in range(place["y"], place["y"] + place["h"]):
                 assert (x, y) not in taken, f"{panel['title']} lies over {taken[x, y]}"
                 taken[x, y] = panel["title"]
+
+
+def test_legends_put_existing_causes_into_words() -> None:
+    (panel,) = (panel for panel in monitoring.panels() if panel["title"] == "Why pods wait")
+    legends = [panel["targets"][0]["legendFormat"].replace("{{cause}}", cause.name) for cause in Cause]
+    for renaming in panel["transformations"]:
+        assert sum(bool(re.fullmatch(renaming["options"]["regex"], one)) for one in legends) == 1, renaming

@@ -33,13 +33,13 @@ def summaries(site):
 def test_a_pod_waits_for_a_withdrawn_device_and_starts_when_it_returns(operator, site):
     adopted.contend(site)
     list_devices(site)
-    says = f"driver {site.driver} has withdrawn 1 device(s) that are in use"
+    says = f"driver {site.driver} no longer publishes 1 device(s) that are in use"
     eventually("the condition", lambda: says in site.condition_of("waiter")["message"], process=operator)
     eventually("the Event", lambda: any(says in event["note"] for event in site.events("waiter")))
     eventually("the pool's view", lambda: summaries(site) == ["eth1 Withdrawn (1)"])
     assert says in explained(site, "waiter")["message"]
     doctor = command(site.cluster.kubeconfig, "doctor", "--driver", site.driver).stdout
-    assert "1 of 1 pools are usable; 1 device(s) are in use, and withdrawn" in doctor
+    assert "1 of 1 pools are usable; 1 device(s) are in use, but no longer published" in doctor
 
     list_devices(site, "eth1")
     eventually("the holder's lock", lambda: summaries(site) == ["eth1 subnet=subnet-a (1)"])

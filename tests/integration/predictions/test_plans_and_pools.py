@@ -46,7 +46,7 @@ def test_a_driver_that_withdraws_its_only_device_stays_ours(operator, site):
     publish()
     site.run("waiter", "b")
     eventually(
-        "the Event", lambda: "has withdrawn 1 device(s)" in str(site.events("waiter")), process=operator
+        "the Event", lambda: "no longer publishes 1 device(s)" in str(site.events("waiter")), process=operator
     )
     assert site.locks(site.cluster.kubeconfig)[f"{node}/eth1"][2] == ["holder"]
     assert "1 of 1 pools are usable" in said("doctor")

@@ -26,7 +26,7 @@ def test_a_withdrawn_device_is_shown_as_such(cli):
     file = withdrawn(cli)
     assert ["node-a", "eth1", "Withdrawn", "1", "default/holder"] in rows(cli, "locks", "-f", file)
     assert [o.DRIVER, "node-a", "eth1", "Withdrawn", "-"] in rows(cli, "simulate", "-f", file)
-    assert "1 device(s) are in use, and withdrawn" in cli.run("capacity", "-f", file)[1]
+    assert "1 device(s) are in use, but no longer published" in cli.run("capacity", "-f", file)[1]
     (pool,) = cli.answer("locks", "-f", file)["pools"]
     assert [(d["state"], d.get("withdrawn")) for d in pool["devices"]] == [("Clean", None), ("Unknown", True)]
     assert pool["devices"][1]["holders"][0]["keys"] == {"subnet": "A"}
@@ -37,3 +37,11 @@ def test_a_device_of_an_incomplete_pool_is_not_called_withdrawn(cli):
     holder = o.allocated(o.claim("holder", "A"), "eth3")
     file = cli.file(o.node(), o.metadata_slice(count=3), o.device_slice(), holder)
     assert ["node-a", "eth3", "Unknown", "1", "default/holder"] in rows(cli, "locks", "-f", file)
+
+
+def test_simulate_says_in_words_that_a_pod_is_left_to_kube_scheduler(cli):
+    nics = o.device_slice([o.device("eth1", fence=False)])
+    file = cli.file(o.node(), o.device_class(), nics, o.claim("c", "A"), o.pod("p", ["c"]))
+    assert cli.answer("simulate", "-f", file)["pods"][0]["reason"] == "NotOurs"
+    (row,) = (row for row in rows(cli, "simulate", "-f", file) if row[0] == "default/p")
+    assert row[1:5] == ["-", "-", "kube-scheduler", "allocates"]

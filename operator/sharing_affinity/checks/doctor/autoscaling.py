@@ -67,7 +67,7 @@ async def _component(read: Visible, *, needed: bool) -> list[Finding]:
         f"the binding of {_POLICY} with the action Deny": bindings is None or any(map(_denies, bindings)),
     }
     if missing := [part for part, exists in parts.items() if not exists]:
-        found = f"the pause pods of {names.NODE_GROUP_KIND}s lack: {', '.join(missing)}"
+        found = f"the placeholder pods of {names.NODE_GROUP_KIND}s lack: {', '.join(missing)}"
         return [Finding(node_groups.CHECK, WRONG, found, REMEDY)]
     return []
 

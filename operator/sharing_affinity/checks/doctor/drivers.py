@@ -87,7 +87,7 @@ def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
 
 def _withdrawn(table: Sequence[PoolLocks]) -> str:
     held = sum(device.reason == WITHDRAWN for pool in table for device in pool.devices)
-    return f"; {held} device(s) are in use, and withdrawn" if held else ""
+    return f"; {held} device(s) are in use, but no longer published" if held else ""
 
 
 def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -> Iterator[Finding]:

@@ -160,7 +160,7 @@ def _on_claims(namespace: str) -> Iterator[_Attempt]:
     yield _Attempt("sharing-affinity-strategy", "a claim with an unknown strategy", claims, misspelt)
     yield _Attempt(
         "sharing-affinity-restored-claims",
-        "a new claim with a record",
+        "a new claim with the operator's annotation",
         claims,
         _claim(annotations={names.RECORD_ANNOTATION: "{}"}),
         corrected=lambda answer: names.RECORD_ANNOTATION not in answer["metadata"].get("annotations", {}),

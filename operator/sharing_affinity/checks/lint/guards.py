@@ -45,7 +45,7 @@ def _advice(extractor: Extractor, evaluator: CelEvaluator) -> str:
             steps = (f".?{name}" if name.isidentifier() else f"[?{json.dumps(name)}]" for name in field.path)
             optional = f"parameters{''.join(steps)}"
             # The result of orValue() has no known size, so no function may read it.
-            guard = f'guard it with {optional}.hasValue() ? ... : ""'
+            guard = f'write {optional}.hasValue() ? ... : ""'
             if _PLAIN.fullmatch(extractor.expression.strip()):
                 guard = f'write {optional}.orValue("")'
             return f'extractor {extractor.name} fails if a claim lacks "{".".join(field.path)}"; {guard}'

@@ -27,7 +27,7 @@ def show(content: JSON, *, wide: bool) -> None:
         if driver["driver"]:
             formats.table("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
         if withdrawn := driver["unusable"].get("Withdrawn"):
-            print(f"{withdrawn} device(s) are in use, and withdrawn. `locks` lists their holders.\n")
+            print(f"{withdrawn} device(s) are in use, but no longer published. `locks` has the holders.\n")
         _show_locks(driver["locks"], wide)
         _show_bounds(driver, wide)
         if "neverStarted" in driver:
@@ -38,7 +38,8 @@ def show(content: JSON, *, wide: bool) -> None:
         if (could := driver["repacking"])["devices"]:
             print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
     if won := content.get("repacked"):
-        print(f"Under this leader, repacking has freed {won['devices']} device(s) by {won['moves']} move(s).")
+        freed = f"{won['devices']} device(s) by {won['moves']} move(s)"
+        print(f"Since the operator last started or failed over, repacking has freed {freed}.")
     if content["fittingPods"]:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"] and "devicesOnly" not in content:

@@ -321,5 +321,5 @@ def _absence(state: ClusterState, plan: Plan) -> str:
             return f"node {node} is missing"
     for driver, name, _ in (*plan.content.devices, *(device for move in moves for device, _ in move.holds)):
         if (pool := state.pools.get((driver, name))) is None or not pool.usable:
-            return f"pool {name} is missing or withheld"
+            return f"pool {name} is missing or unusable"
     return ""

@@ -68,7 +68,9 @@ class Metrics:
         self.closed_devices = self._gauge("closed_devices", "Devices that are closed for a waiting pod.")
         self.closings = self._counter("closings", "Devices that were closed for a waiting pod.")
         self.reopenings = self._counter(
-            "reopenings", "Plans that ended before their pod got its devices, by reason.", "reason"
+            "reopenings",
+            "Times that closed devices were reopened before their pod got them, by reason.",
+            "reason",
         )
         self.evictions = self._counter(
             "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"

@@ -80,7 +80,7 @@ def extractors_healthy(failures: Sequence[Failure]) -> dict[str, Any]:
     listed = ", ".join(f"{key} ({kind})" for key, kind in failures)
     message = (
         f"extractors fail on claims, by key and kind of error: {listed}. A claim may lack a field or "
-        'misspell it: guard the expression, as in parameters.?FIELD.orValue(""). Otherwise correct it; '
+        'misspell it: make the field optional, as in parameters.?FIELD.orValue(""). Otherwise correct it; '
         "`sharing-affinity eval` shows what it makes of a claim's configuration"
     )
     return make_condition(reasons.EXTRACTORS_HEALTHY, False, ExtractorReason.EVALUATION_FAILED, message)

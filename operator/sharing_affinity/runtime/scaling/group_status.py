@@ -55,7 +55,7 @@ def group_status(
 def _activity(group: NodeGroup, orders: Orders) -> str:
     if orders.overdue:
         return (
-            f"the autoscaler has added no node for ask pod {orders.overdue} within "
+            f"the autoscaler has added no node for placeholder pod {orders.overdue} within "
             f"{group.startup_timeout} s; see the Events of that pod"
         )
     return "the operator keeps nodes with holders, and asks for nodes that waiting pods need"

@@ -28,7 +28,7 @@ def test_the_waiting_pod_is_told_and_gets_the_device_that_returns():
     w = withdrawn()
     refusal = w.refuse("waiter", "B")
     assert (refusal.reason, refusal.finding.cause) == (Reason.NO_NODE, Cause.WITHDRAWN)
-    assert f"driver {o.DRIVER} has withdrawn 1 device(s) that are in use" in refusal.message
+    assert f"driver {o.DRIVER} no longer publishes 1 device(s) that are in use" in refusal.message
     w.turns()
     assert [(one.driver, one.category) for one in w.engine.waiting_pods()] == [(o.DRIVER, Category.SHORTAGE)]
     w.release("holder")
@@ -83,7 +83,7 @@ def test_a_node_that_has_withdrawn_all_devices_is_named_beside_the_others():
     w.show(o.node("node-b"), o.device_slice([o.device("eth1", fence=False)], pool="node-b"), o.node("node-c"))
     w.place("other", "A")
     message = w.refuse("waiter", "B").message
-    assert f"1 node(s): device is in use, and driver {o.DRIVER} has withdrawn it" in message
+    assert f"1 node(s): device is in use, and driver {o.DRIVER} no longer publishes it" in message
     assert "1 node(s) had no matching device" in message
 
 
