@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -15,14 +16,14 @@ from e2e import build, helm, images, versions
 from e2e.cluster import wait_for
 from e2e.errors import ClusterError
 from e2e.product import ROOT
-from harness.transcripts import difference
+from harness.transcripts import Command, Driver, File, Script, difference, steps
 
 REGISTRY = images.OPERATOR.rpartition("/")[0]
 DAEMONSET = "manifests/driver-nic/daemonset.yaml"
 #: The pages show the standard error of these commands too.
 WARNS = ("sharing-affinity simulate", "kubectl drain")
-#: With such a line, a command ends with 1: a pod waits, or a drain gives up.
-FAILURE = re.compile(r"pod \S+: |error when evicting")
+#: With such a line, a command ends with 1: a pod waits, a drain gives up, or a check fails.
+FAILURE = re.compile(r"pod \S+: |error when evicting|wrong ")
 
 
 class Reader:
@@ -78,6 +79,21 @@ class Reader:
                 return
         if problem := self.problem(script, expected):
             pytest.fail(problem, pytrace=False)
+
+    def follow(self, page, driver=None):
+        """Take all steps in the text of a page. ``driver`` installs a profile with its flags."""
+        for step in steps(page):
+            match step:
+                case Driver(arguments):
+                    driver(*arguments)
+                case File(name, text) if name.startswith("examples/"):
+                    assert text == (ROOT / name).read_text()
+                case File(name, text):
+                    self.write(name, text)
+                case Script(text):
+                    self.check(text)
+                case Command(argv, expected):
+                    self.check(shlex.join(argv), expected)
 
 
 def changes(script):

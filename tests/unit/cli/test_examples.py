@@ -1,8 +1,7 @@
 """The output of commands on example files is the output in the documentation, and the commands in the
 examples work.
 
-On a page, a line of three dots stands for any lines, and three dots at the end of a line for the rest of the
-line.
+On a page, a line of three dots stands for any lines, and three dots within a line for any text.
 """
 
 from __future__ import annotations
@@ -44,8 +43,7 @@ def is_like(output: list[str], expected: list[str]) -> bool:
         return any(is_like(output[skipped:], expected[1:]) for skipped in range(len(output) + 1))
     if not output:
         return False
-    head, dots, _ = expected[0].partition("...")
-    same = output[0].startswith(head) if dots else output[0] == expected[0]
+    same = bool(re.fullmatch(".*".join(map(re.escape, expected[0].split("..."))), output[0]))
     return same and is_like(output[1:], expected[1:])
 
 
@@ -72,7 +70,9 @@ def test_examples_work_as_described(
     assert capsys.readouterr().err == ""
 
 
-@pytest.mark.parametrize("wrong", [["a", "c"], ["a"], ["a", "b", "c"], ["...", "a"], ["ab..."]])
+@pytest.mark.parametrize(
+    "wrong", [["a", "c"], ["a"], ["a", "b", "c"], ["...", "a"], ["ab..."], ["...c", "b"]]
+)
 def test_a_different_output_is_detected(wrong: list[str]) -> None:
     assert is_like(["a", "b"], ["a", "..."])
     assert not is_like(["a", "b"], wrong)
