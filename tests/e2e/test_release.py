@@ -18,7 +18,7 @@ from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
 from tools import bootstrap, release
 
-pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes, pytest.mark.long]
 
 VERSION = "9.8.7"
 DEPLOYMENTS = ("sharing-affinity-operator", "sharing-affinity-webhook")
