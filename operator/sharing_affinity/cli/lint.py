@@ -70,7 +70,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
     from sharing_affinity.cli import _arguments
-    from sharing_affinity.manifests import kinds
+    from sharing_affinity.manifests import driver_names, kinds
     from sharing_affinity.manifests.documents import read, warn
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
@@ -87,7 +87,7 @@ def run(args: argparse.Namespace) -> int:
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version, native=native)
     if native:
         findings += native_findings(documents)
-    warn(guards.suggestions(documents))
+    warn((*driver_names.misnamed(documents), *guards.suggestions(documents)))
     if args.output == "json":
         content = {"findings": [asdict(finding) for finding in findings]}
         print(json.dumps(content, indent=2, ensure_ascii=False))

@@ -28,7 +28,15 @@ from sharing_affinity.engine.state.never_started import is_overdue
 from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.inspection import controller_manager, kueue, preemption, rollout_steps
 from sharing_affinity.inspection.simulation import JSON, Simulation
-from sharing_affinity.manifests import budgets, claim_templates, crd_schema, kinds, volumes, workloads
+from sharing_affinity.manifests import (
+    budgets,
+    claim_templates,
+    crd_schema,
+    driver_names,
+    kinds,
+    volumes,
+    workloads,
+)
 from sharing_affinity.manifests.claim_templates import TEMPLATE
 from sharing_affinity.manifests.documents import Document, InputError, read, warn
 from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
@@ -135,6 +143,7 @@ class _Loader:
         self._assume_native_feature()
         extract_all(self._engine)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
+        simulation.warnings += driver_names.misnamed(inventory.objects.values())
         return simulation
 
     def _show_workloads(self, plans: list[workloads.Plan]) -> None:

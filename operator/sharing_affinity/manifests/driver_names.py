@@ -1,0 +1,54 @@
+"""Finds SharingAffinityDrivers that are not named after a driver, and so have no effect.
+
+This is only a warning, because the input may lack the objects of that driver.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from typing import Any, Final
+
+from sharing_affinity.api import names
+from sharing_affinity.api.keys import some
+from sharing_affinity.command_errors import suggestion
+from sharing_affinity.manifests.documents import Document
+
+_SELECTED: Final = re.compile(r"""device\.driver\s*==\s*["']([^"']+)["']""")
+_CONFIGS: Final = {
+    "DeviceClass": "spec.config",
+    "ResourceClaim": "spec.devices.config",
+    "ResourceClaimTemplate": "spec.spec.devices.config",
+}
+
+
+def misnamed(documents: Collection[Document]) -> Iterator[str]:
+    """Yield a line for each such object of a file. The objects may be invalid."""
+    declared = [one for one in documents if one.origin and one.raw["kind"] == names.DRIVER_KIND]
+    if not declared:
+        return
+    slices = [one.raw for one in documents if one.raw["kind"] == "ResourceSlice"]
+    known = sorted(set(_texts(slices, "spec.driver") if slices else _requested(documents)))
+    source = "ResourceSlice" if slices else "DeviceClass or claim"
+    for document in declared:
+        for name in _texts(document.raw, "metadata.name"):
+            if known and name not in known:
+                hint = suggestion(name, known) or f"; name it after its driver (found: {some(known)})"
+                yield document.describe("metadata.name", f"no {source} has a driver of this name{hint}")
+
+
+def _requested(documents: Collection[Document]) -> Iterator[str]:
+    for raw in (one.raw for one in documents if one.raw["kind"] in _CONFIGS):
+        yield from _texts(raw, f"{_CONFIGS[raw['kind']]}.opaque.driver")
+        for expression in _texts(raw, "spec.selectors.cel.expression"):
+            yield from _SELECTED.findall(expression)
+
+
+def _texts(value: Any, path: str) -> Iterator[str]:
+    """Yield the strings at a path, through all lists on the way."""
+    field, _, rest = path.partition(".")
+    for item in value if isinstance(value, list) else [value]:
+        if field and isinstance(item, dict):
+            yield from _texts(item.get(field), rest)
+        elif not field and isinstance(item, str):
+            yield item
