@@ -1,4 +1,4 @@
-"""The arguments that ``drain`` and ``uncordon`` share. Standard library only."""
+"""The arguments that ``cordon``, ``drain`` and ``uncordon`` share. Standard library only."""
 
 from __future__ import annotations
 

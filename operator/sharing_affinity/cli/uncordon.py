@@ -1,4 +1,4 @@
-"""``sharing-affinity uncordon``: let claims have a drained device again."""
+"""``sharing-affinity uncordon``: let claims have a cordoned device again."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ arrange = _device.arrange
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = subparsers.add_parser(
         "uncordon",
-        help="let claims have a drained device again",
-        description="Delete the DeviceTaintRule that drain has created for a device. "
+        help="let claims have a cordoned device again",
+        description="Delete the DeviceTaintRule that cordon or drain has created for a device. "
         "Needs ClusterRole sharing-affinity-drain.",
     )
     _device.add_arguments(parser)

@@ -380,3 +380,20 @@ def test_nothing_changes_without_device_taint_rules(control_plane_1_36, namespac
         assert not site.gone("a")
     finally:
         site.close()
+
+
+def test_cordon_leaves_the_holders(rack):
+    def cordon(*flags, caller=rack.drainer):
+        run = command(caller, "cordon", "device", rack.eth1, *flags)
+        return run.returncode, run.stdout.removeprefix(f"device {rack.eth1} ").strip()
+
+    rack.hold("stays")
+    assert cordon(caller=rack.caller("viewer", role="sharing-affinity-view")) == (3, "")
+    assert cordon("--dry-run") == (0, "cordoned (server dry run)")
+    assert cordon("--dry-run=client") == (0, "cordoned (dry run)")
+    assert rack.cordons() == []
+    assert cordon() == (0, "cordoned")
+    assert cordon() == (0, "already cordoned")
+    assert (rack.cordons(), rack.in_use()) == ([CORDON], ["eth1"])
+    assert rack.uncordon().returncode == 0
+    assert rack.cordons() == []

@@ -54,7 +54,7 @@ class _Survey:
 async def drain(client: Client, name: str, driver: str | None, options: Options) -> None:
     """Drain the device ``POOL/DEVICE``. Raises `CommandError` if it is not empty in the end."""
     rules = await Rules.read(client)
-    device, present = await _find(rules, name, driver)
+    device, present = await find(rules, name, driver)
     cordon = next(iter(rules.cordons(device)), None)
     if options.dry_run != "client":
         needed = [("get", rules.kind, ""), ("get", CLAIMS, "")]
@@ -82,7 +82,8 @@ async def drain(client: Client, name: str, driver: str | None, options: Options)
                 print(f"the device stays cordoned until you run `{command}`", file=sys.stderr)
 
 
-async def _find(rules: Rules, name: str, driver: str | None) -> tuple[DeviceName, list[Holder]]:
+async def find(rules: Rules, name: str, driver: str | None) -> tuple[DeviceName, list[Holder]]:
+    """Find a device and its holders, also if its driver no longer publishes it."""
     everywhere = await holders.list_all(rules.client)
     device = await rules.find_device(name, driver, (d for holder in everywhere for d in holder.devices))
     return device, [holder for holder in everywhere if device in holder.devices]

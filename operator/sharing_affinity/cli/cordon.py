@@ -1,0 +1,53 @@
+"""``sharing-affinity cordon``: keep new claims off a device, and leave its pods running."""
+
+from __future__ import annotations
+
+import argparse
+from typing import TYPE_CHECKING
+
+from sharing_affinity.cli import _arguments, _device
+from sharing_affinity.command_errors import GOOD
+
+if TYPE_CHECKING:
+    from sharing_affinity.runtime.kube.client import Client
+
+_EPILOG = """\
+examples:
+  sharing-affinity cordon device node-1/eth1
+  sharing-affinity uncordon device node-1/eth1
+"""
+
+arrange = _device.arrange
+
+
+def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    parser = subparsers.add_parser(
+        "cordon",
+        help="keep new claims off a device",
+        description="Create a DeviceTaintRule that keeps new claims off a device. Its pods keep running; "
+        "drain evicts them. Needs ClusterRole sharing-affinity-drain.",
+        epilog=_EPILOG,
+    )
+    _device.add_arguments(parser)
+    _arguments.add_cluster(parser)
+
+
+def run(args: argparse.Namespace) -> int:
+    """Exit codes: 0 the device has a cordon, 1 its rule was changed, 2 bad input, 3 no access."""
+    from sharing_affinity.cli import _access
+
+    _access.ask(args, lambda client: _cordon(client, args))
+    return GOOD
+
+
+async def _cordon(client: Client, args: argparse.Namespace) -> None:
+    from sharing_affinity.runtime.drain import procedure, rights
+    from sharing_affinity.runtime.drain.cordons import Rules, announce
+
+    rules = await Rules.read(client)
+    device, _ = await procedure.find(rules, args.name, args.driver)
+    cordons = rules.cordons(device)
+    if not cordons and args.dry_run != "client":
+        await rights.require(client, [("create", rules.kind, "")])
+        await rules.cordon(device, dry_run=args.dry_run == "server")
+    announce(device, "already cordoned" if cordons else "cordoned", args.dry_run)
