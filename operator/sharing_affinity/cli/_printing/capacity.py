@@ -44,24 +44,24 @@ def show(content: JSON, *, wide: bool) -> None:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"] and "devicesOnly" not in content:
         print("The search for drains stopped at its limit; further drains may free more devices.")
-    print(formats.wrap(_LEGEND))
+    print(_LEGEND if len(_LEGEND) <= formats.width() else _LEGEND.replace("   ", "\n"))
 
 
-def bar(parts: Mapping[str, int], total: int) -> str:
+def bar(parts: Mapping[str, int], total: int, size: int = BAR) -> str:
     """Draw the parts of a total. A part above zero gets at least one mark."""
     shown = {name: amount for name, amount in parts.items() if amount > 0}
     rest = {"free": shown.get("free", 0) + total - sum(shown.values())}
     shown |= rest if rest["free"] > 0 else {}
-    room = BAR - len(shown)
+    room = size - len(shown)
     ends = [0, *((2 * room * end + total) // (2 * total) for end in accumulate(shown.values()))]
     marks = (_MARKS[name] * (1 + ends[i + 1] - ends[i]) for i, name in enumerate(shown))
-    return f"[{''.join(marks):{BAR}}]"
+    return f"[{''.join(marks):{size}}]"
 
 
-def _capacity_bar(amounts: Mapping[str, str]) -> str:
+def _capacity_bar(amounts: Mapping[str, str], size: int = BAR) -> str:
     parts = {use: quantity.parse(amount).nano for use, amount in amounts.items()}
     total = parts.pop("total")
-    return bar(parts, total)
+    return bar(parts, total, size)
 
 
 def _totals(driver: JSON) -> Iterator[tuple[str, ...]]:
@@ -80,17 +80,21 @@ def _lock(lock: Mapping[str, str]) -> str:
     return keys.render(keys.key_map(lock)) or "(no keys)"
 
 
-def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
-    rows: list[tuple[str, ...]] = []
-    for lock in locks if wide else locks[:LOCKS]:
+def _lock_rows(locks: Sequence[JSON], bar_size: int) -> Iterator[tuple[str, ...]]:
+    for lock in locks:
         start = (_lock(lock["lock"]), str(lock["devices"]), str(lock["claims"]))
         for name, amounts in lock["capacity"].items():
-            rows.append((*start, name, amounts["used"], amounts["stranded"], _capacity_bar(amounts)))
+            yield (*start, name, amounts["used"], amounts["stranded"], _capacity_bar(amounts, bar_size))
             start = ("", "", "")
         if not lock["capacity"]:
-            rows.append((*start, "-", "-", "-", ""))
-    if rows:
-        formats.table("", ("LOCK", "DEVICES", "CLAIMS", "RESOURCE", "USED", "STRANDED", "USE"), rows)
+            yield (*start, "-", "-", "-", "")
+
+
+def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
+    columns = ("LOCK", "DEVICES", "CLAIMS", "RESOURCE", "USED", "STRANDED", "USE")
+    if shown := locks if wide else locks[:LOCKS]:
+        size = BAR if formats.fits([columns, *_lock_rows(shown, BAR)]) else BAR // 2
+        formats.table("", columns, _lock_rows(shown, size))
     if not wide and locks[LOCKS:]:
         print(f"{len(locks) - LOCKS} more lock(s) are shown with -o wide.\n")
 

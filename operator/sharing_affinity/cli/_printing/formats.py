@@ -17,10 +17,10 @@ from typing import Any, Final
 RED, GREEN, YELLOW = 31, 32, 33
 _COLOURS: Final = {
     "Clean": GREEN, "Locked": YELLOW, "Withdrawn": YELLOW, "Unreconstructable": RED, "Unknown": RED,
-    "ok": GREEN, "unknown": YELLOW, "wrong": RED,
+    "ok": GREEN, "warning": YELLOW, "unknown": YELLOW, "wrong": RED,
 }  # fmt: skip
 _NARROW: Final = 24
-"""Minimum width of the last column."""
+"""Minimum width of a column that is wrapped."""
 
 
 def as_text(content: Any, form: str, one_line: bool = False) -> str:
@@ -62,22 +62,33 @@ def wrap(text: str, indent: str = "", first: str | None = None) -> str:
 
 
 def table(title: str, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print a table. On a terminal, the last column is wrapped."""
+    """Print a table. On a terminal, the last column is wrapped, and columns without room go below the row."""
     listed = [tuple(columns), *(tuple(row) for row in rows)]
-    widths = [max(len(row[i]) for row in listed) for i in range(len(columns) - 1)]
+    count = next((n for n in range(len(columns), 1, -1) if fits([row[:n] for row in listed])), 1)
+    widths = [max(len(row[i]) for row in listed) for i in range(count - 1)]
     indent = " " * (sum(widths) + 2 * len(widths))
-    room = max(width() - len(indent), _NARROW)
+    room = width() - len(indent)
     if title:
         print(title)
-    for row in listed:
+    for number, row in enumerate(listed):
         cells = [_coloured(cell) + " " * (size - len(cell)) for cell, size in zip(row, widths, strict=False)]
-        last = [row[-1]]
-        if len(row[-1]) > room or not row[-1].isprintable():
-            last = textwrap.wrap(row[-1], room, break_long_words=False, break_on_hyphens=False) or [""]
+        last = [row[count - 1]]
+        if len(last[0]) > room or not last[0].isprintable():
+            last = textwrap.wrap(last[0], room, break_long_words=False, break_on_hyphens=False) or [""]
         print("  ".join([*cells, _coloured(last[0])]).rstrip())
         for line in last[1:]:
             print(indent + line)
+        for column, cell in zip(columns[count:], row[count:], strict=True):
+            if number and cell not in ("", "-"):
+                print(wrap(f"{column}: {cell}" if column else cell, "    ", "  "))
     print()
+
+
+def fits(rows: Sequence[Sequence[str]]) -> bool:
+    """Check whether all columns have room side by side, if the last one is wrapped between its words."""
+    *widths, last = (max(map(len, column)) for column in zip(*rows, strict=True))
+    room = width() - sum(widths) - 2 * len(widths)
+    return last <= room or (room >= _NARROW and all(len(w) <= room for row in rows for w in row[-1].split()))
 
 
 def _coloured(cell: str) -> str:
