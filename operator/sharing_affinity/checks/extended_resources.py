@@ -17,7 +17,7 @@ from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
 from sharing_affinity.checks.conversion import CHECK as CHECK
 from sharing_affinity.checks.conversion import OPT_OUT, mentions, trials
 from sharing_affinity.checks.conversion.samples import samples
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.verdicts import OK, WARNING, WRONG, Finding
 from sharing_affinity.manifests.workloads.workload import valid
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -108,7 +108,7 @@ def without_class(objects: Sequence[JSON]) -> Iterator[Finding]:
         yield Finding(CHECK, WRONG, found, f"{remedy}, or turn the conversion off")
     elif former:
         found = f"DeviceClass {some(former)} has converted pods, but has lost the label {LABEL}=convert"
-        yield Finding(CHECK, UNKNOWN, found, f"unless that is intended, {remedy}")
+        yield Finding(CHECK, WARNING, found, f"unless that is intended, {remedy}")
 
 
 def with_label_of(stored: JSON | None, proposed: JSON) -> JSON:
@@ -218,7 +218,7 @@ def _device_plugins(resource: str, nodes: Iterable[JSON], users: Iterable[Pod]) 
         there = sorted("/".join(pod.key) for pod in users if pod.node_name in offering)
         found += f", such as the successors of {some(there)}" if there else ""
         remedy = f"move these nodes to the DRA driver, or label their pods or namespaces {LABEL}=keep"
-        yield Finding(CHECK, WRONG if there else UNKNOWN, found, remedy)
+        yield Finding(CHECK, WRONG if there else WARNING, found, remedy)
 
 
 def _earlier_pods(resource: str, users: Sequence[Pod]) -> Iterator[Finding]:
@@ -241,7 +241,7 @@ def _foreign_templates(templates: Iterable[JSON], classes: Mapping[str, DeviceCl
     ]
     if foreign:
         found = f"converted pods get their claims from {some(foreign)}, which the operator has not made"
-        yield Finding(CHECK, UNKNOWN, found, "delete the ResourceClaimTemplate, unless that is intended")
+        yield Finding(CHECK, WARNING, found, "delete the ResourceClaimTemplate, unless that is intended")
 
 
 def _name(raw: JSON) -> str:

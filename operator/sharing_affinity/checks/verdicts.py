@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
-OK, UNKNOWN, WRONG = "ok", "unknown", "wrong"
+OK, WARNING, UNKNOWN, WRONG = "ok", "warning", "unknown", "wrong"
+"""A warning is a risk that a check has found. Unknown means that the check could not tell."""
 
 
 @dataclass(frozen=True, slots=True)

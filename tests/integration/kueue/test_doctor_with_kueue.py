@@ -86,7 +86,7 @@ def test_doctor_follows_the_set_up_of_kueue(kubeconfig, site, define):
     cluster.apply(config_map(CONFLICTING, namespace), workload("job", "high", namespace), pod)
     cluster.request("PATCH", site.path("pod", "job", "status"), {"status": pod["status"]}, content_type=MERGE)
     blocking, gates, choice, quota, priority = found(admin)
-    assert blocking.startswith("unknown: while one job waits for a lock")
+    assert blocking.startswith("warning: while one job waits for a lock")
     assert SYSTEM in gates
     assert "in ResourceFlavor nics" in choice
     assert quota.endswith(f"Workload {namespace}/job")

@@ -68,7 +68,7 @@ def test_preflight_names_the_pods_that_could_not_be_replaced():
     assert all(w.start(value, value) for value in "abc")
     assert preflight(w, bounded(3, "abc")) == []
     namespace, pod = preflight(w, bounded(2))
-    assert namespace.startswith("unknown namespace default uses 3 device(s)")
+    assert namespace.startswith("warning namespace default uses 3 device(s)")
     assert pod.startswith("wrong pod default/c: after a restart")
     (pod,) = preflight(w, bounded(accepted="ac"))
     assert pod.startswith("wrong pod default/b")

@@ -97,7 +97,7 @@ def test_autoscalers_are_found_by_their_deployments(program, expected):
 def test_karpenter_without_a_group(program, node_pool, strands):
     findings = judged(o.node(labels=NICS), TAINTED, program, node_pools=node_pool and [node_pool])
     assert verdict(findings, "remove node node-a and strand") == strands
-    assert verdict(findings, "Karpenter adds no node") == "unknown"
+    assert verdict(findings, "Karpenter adds no node") == "warning"
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_karpenter_without_a_group(program, node_pool, strands):
 )
 def test_only_a_working_group_protects(stored, protects):
     findings = judged(o.node(labels=NICS), TAINTED, SIMULATING, stored, node_pools=[pool()])
-    assert set(findings.values()) == ({"ok"} if protects else {"wrong", "unknown"})
+    assert set(findings.values()) == ({"ok"} if protects else {"wrong", "warning"})
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_the_fences_with_cluster_autoscaler(published, covered, problem):
     findings = judged(o.node(labels={"pool": "nics"}), published, CLUSTER_AUTOSCALER, *groups)
     wrong = [found for found, verdict in findings.items() if verdict == "wrong"]
     assert [problem in found for found in wrong] == [True] * bool(problem)
-    assert verdict(findings, "Cluster Autoscaler adds no node") == (None if covered else "unknown")
+    assert verdict(findings, "Cluster Autoscaler adds no node") == (None if covered else "warning")
 
 
 def test_nodes_that_no_autoscaler_removes():
@@ -149,7 +149,7 @@ def test_nodes_that_no_autoscaler_removes():
 def test_before_the_first_shared_device():
     ordinary = [o.device_slice(BARE)]
     assert (
-        verdict(judged(o.node(labels=NICS), ordinary, SIMULATING), "will not add the first node") == "unknown"
+        verdict(judged(o.node(labels=NICS), ordinary, SIMULATING), "will not add the first node") == "warning"
     )
     assert set(judged(o.node(labels=NICS), ordinary, SIMULATING, group()).values()) == {"ok"}
 
@@ -182,9 +182,9 @@ PLAIN = {"nodeSelector": {"pool": "nics"}}
             group(**PLAIN),
             {"nodes": [o.node(labels={"pool": "nics"})]},
             "manages none of its nodes",
-            "unknown",
+            "warning",
         ),
-        (group(autoscaler="ClusterAutoscaler", **PLAIN), {}, "which was not found", "unknown"),
+        (group(autoscaler="ClusterAutoscaler", **PLAIN), {}, "which was not found", "warning"),
         (group(autoscaler="OfTheFuture"), {}, "OfTheFuture", "unknown"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from sharing_affinity import __version__
 from sharing_affinity.checks.doctor import cluster as doctor
 from sharing_affinity.checks.doctor import installation
 from sharing_affinity.runtime.leader.leader_report import Leader
@@ -13,7 +14,7 @@ from sharing_affinity.runtime.leader.leader_report import Leader
     ("version", "verdict"),
     [
         ("containerd://2.1.4", doctor.OK),
-        ("containerd://v1.7.20", doctor.UNKNOWN),
+        ("containerd://v1.7.20", doctor.WARNING),
         ("containerd://1.6.1", doctor.WRONG),
         ("cri-o://1.33.0", doctor.OK),
         ("cri-o://1.20.0", doctor.WRONG),
@@ -37,3 +38,10 @@ def test_cdi_support_of_container_runtimes(version: str, verdict: str) -> None:
 def test_the_right_to_evict_is_a_check_of_its_own(missing, wrong):
     findings = installation.operator(Leader("op", True, missing_permissions=missing))
     assert [finding.check for finding in findings if finding.verdict == doctor.WRONG] == wrong
+
+
+@pytest.mark.parametrize(("version", "verdict"), [(__version__, "ok"), ("0.1.0", "warning"), ("", "warning")])
+def test_the_version_of_the_operator(version, verdict):
+    (finding,) = (one for one in installation.operator(Leader("op", True, version)) if one.check == "version")
+    assert finding.verdict == verdict
+    assert f"version {version or '(not reported)'}" in finding.found

@@ -88,7 +88,7 @@ def test_rules_that_still_hold():
 def test_nodes_with_a_device_plugin():
     nodes = [o.node("plugin", allocatable={NIC: "4"}), o.node("former", allocatable={NIC: "0"})]
     offered = f"a device plugin offers {NIC} on plugin, but not to converted pods"
-    assert problems(*nodes, pod("kept", "plugin", x.KEEP)) == [f"unknown: {offered}"]
+    assert problems(*nodes, pod("kept", "plugin", x.KEEP)) == [f"warning: {offered}"]
     assert problems(*nodes, pod("p", "plugin")) == [f"wrong: {offered}, such as the successors of default/p"]
 
 

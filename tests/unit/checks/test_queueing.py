@@ -18,7 +18,7 @@ def namespace(name, **labels):
 
 def said(findings):
     findings = list(findings)
-    assert {finding.verdict for finding in findings} <= {"unknown"}
+    assert all(one.verdict == ("unknown" if "not checked" in one.found else "warning") for one in findings)
     return "\n".join(finding.found for finding in findings)
 
 

@@ -1,6 +1,8 @@
-"""The table of checks fits a terminal."""
+"""How the results of checks are printed."""
 
-from sharing_affinity.checks.verdicts import WRONG, Finding
+import json
+
+from sharing_affinity.checks.verdicts import UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.cli._printing import check_results, formats
 
 
@@ -13,3 +15,11 @@ def test_a_long_finding_is_wrapped_with_its_remedy(monkeypatch, capsys):
     printed = capsys.readouterr().out
     assert max(map(len, printed.splitlines())) <= 80
     assert "add a default" in " ".join(printed.split())
+
+
+def test_people_see_warnings_and_programs_get_no_new_verdict(capsys):
+    findings = [Finding("webhook", WARNING, "not installed"), Finding("leader", UNKNOWN, "not read")]
+    assert check_results.show(findings, "table") == 0
+    assert [line[:7] for line in capsys.readouterr().out.splitlines()[1:3]] == ["warning", "unknown"]
+    assert check_results.show(findings, "json") == 0
+    assert {one["verdict"] for one in json.loads(capsys.readouterr().out)["findings"]} == {"unknown"}

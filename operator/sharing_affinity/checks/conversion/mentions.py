@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from sharing_affinity.checks.conversion import CHECK, EXTEND_RULE
-from sharing_affinity.checks.verdicts import UNKNOWN, Finding
+from sharing_affinity.checks.verdicts import UNKNOWN, WARNING, Finding
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.kinds import Kind
@@ -41,4 +41,4 @@ def findings(policies: Iterable[dict[str, Any]], resources: Sequence[str]) -> It
         for resource in resources:
             if re.search(rf"{re.escape(resource)}(?![-.]?\w)", text) and "resourceClaims" not in text:
                 found = f"{raw['kind']} {name} mentions {resource}, which converted pods do not name"
-                yield Finding(CHECK, UNKNOWN, found, EXTEND_RULE)
+                yield Finding(CHECK, WARNING, found, EXTEND_RULE)

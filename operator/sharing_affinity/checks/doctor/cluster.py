@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding, seen
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Finding, seen
 
 if TYPE_CHECKING:
     from sharing_affinity.runtime.kube.client import Client
@@ -179,6 +179,6 @@ def runtime(version: str, nodes: str) -> Finding:
         return Finding("runtime", WRONG, f"{version} on {nodes} does not support CDI", remedy)
     if name == "containerd" and found < (2, 0):
         return Finding(
-            "runtime", UNKNOWN, f"{version} on {nodes}: CDI is off by default", "set enable_cdi = true"
+            "runtime", WARNING, f"{version} on {nodes}: CDI is off by default", "set enable_cdi = true"
         )
     return Finding("runtime", OK, f"{version} on {nodes} supports CDI")

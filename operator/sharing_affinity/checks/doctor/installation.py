@@ -8,7 +8,7 @@ from typing import Final
 from sharing_affinity import __version__
 from sharing_affinity.api import names
 from sharing_affinity.api.names import VIEW_ROLE
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.inspection import leadership
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
@@ -46,7 +46,7 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
         yield Finding("version", OK, f"operator and command line have version {__version__}")
     elif leader.leads:
         found = f"the operator has version {leader.version or '(not reported)'}, this command {__version__}"
-        yield Finding("version", UNKNOWN, found, "use the command line of the operator's version")
+        yield Finding("version", WARNING, found, "use the command line of the operator's version")
 
 
 async def webhook(client: Client) -> AsyncIterator[Finding]:
@@ -65,7 +65,7 @@ async def webhook(client: Client) -> AsyncIterator[Finding]:
             yield Finding("webhook", OK, "the webhook refuses invalid extractors")
         elif error.status == 404:
             found = "not installed, so invalid extractors are stored"
-            yield Finding("webhook", UNKNOWN, found, "install it for early feedback (Helm: webhook.enabled)")
+            yield Finding("webhook", WARNING, found, "install it for early feedback (Helm: webhook.enabled)")
         else:
             yield Finding("webhook", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
     else:

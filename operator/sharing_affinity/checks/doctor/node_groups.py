@@ -12,7 +12,7 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup, parse_node_group
 from sharing_affinity.api.reasons import READY, GroupReason
 from sharing_affinity.checks.doctor.autoscalers import POOL_LABEL, Autoscalers, Json, labels
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.command_errors import suggestion
 
 CHECK: Final = "node groups"
@@ -92,10 +92,10 @@ def _autoscaler(group: NodeGroup, nodes: Sequence[Json], autoscalers: Autoscaler
         yield WRONG, "names Karpenter, but no NodePool exists", "create one, or correct spec.autoscaler"
     elif group.autoscaler is Autoscaler.KARPENTER and own and not by_karpenter:
         found = "names Karpenter, which manages none of its nodes"
-        yield UNKNOWN, found, "check spec.autoscaler and spec.nodeSelector"
+        yield WARNING, found, "check spec.autoscaler and spec.nodeSelector"
     elif group.autoscaler not in autoscalers.found:
         yield (
-            UNKNOWN,
+            WARNING,
             f"names {group.autoscaler}, which was not found",
             "check that it runs, and spec.autoscaler",
         )

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import names, policy_parameter
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
@@ -111,10 +111,10 @@ def _absent(stored: Sequence[Json]) -> set[str]:
 def _advice(stored: Sequence[Json], unnamed: Sequence[str]) -> Iterator[Finding]:
     if unnamed:
         found = f"only the taint keeps other schedulers from driver {some(unnamed)}"
-        yield Finding("policies", UNKNOWN, found, "add the driver to the operator's --self-tainting-drivers")
+        yield Finding("policies", WARNING, found, "add the driver to the operator's --self-tainting-drivers")
     if any(raw["metadata"]["name"] == _EARLIER for raw in stored):
         found = f"{_EARLIER} is the policy of an earlier version, and only a rollback needs it"
-        yield Finding("policies", UNKNOWN, found, "see docs/tasks/upgrade.md#finish-the-upgrade")
+        yield Finding("policies", WARNING, found, "see docs/tasks/upgrade.md#finish-the-upgrade")
 
 
 def _is_own(rule: Json) -> bool:

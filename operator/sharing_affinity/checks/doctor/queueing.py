@@ -17,7 +17,7 @@ from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.api.selectors import read_label_selector
 from sharing_affinity.checks.doctor.autoscalers import Json, labels
-from sharing_affinity.checks.verdicts import UNKNOWN, Finding
+from sharing_affinity.checks.verdicts import UNKNOWN, WARNING, Finding
 from sharing_affinity.nodes.domains import HOSTNAME
 
 CHECK: Final = "Kueue"
@@ -50,7 +50,7 @@ def _blocking(config: Reader) -> Iterator[Finding]:
         blocks = waiting.flag("enable") and (blocks or not waiting.has("blockAdmission"))
     if blocks:
         found = "while one job waits for a lock, Kueue admits no other job in any queue"
-        yield Finding(CHECK, UNKNOWN, found, "set waitForPodsReady.blockAdmission: false")
+        yield Finding(CHECK, WARNING, found, "set waitForPodsReady.blockAdmission: false")
 
 
 def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[Finding]:
@@ -67,7 +67,7 @@ def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[
             "with manageJobsWithoutQueueName, Kueue adds a scheduling gate to new pods of sharing affinity "
             f"in namespace {', '.join(managed)}"
         )
-        yield Finding(CHECK, UNKNOWN, found, "leave these namespaces out of managedJobsNamespaceSelector")
+        yield Finding(CHECK, WARNING, found, "leave these namespaces out of managedJobsNamespaceSelector")
 
 
 def choosing_nodes(flavors: Iterable[Json], topologies: Iterable[Json]) -> list[Json]:
@@ -86,7 +86,7 @@ def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[Findi
                 "wait while another node has a clean device"
             )
             remedy = f"use a flavor without a topology, or with one that ends above {HOSTNAME}"
-            yield Finding(CHECK, UNKNOWN, found, remedy)
+            yield Finding(CHECK, WARNING, found, remedy)
 
 
 def waiting(pending: Iterable[Json]) -> set[str]:
@@ -107,7 +107,7 @@ def held_quota(waiters: Set[str]) -> Iterator[Finding]:
     if waiters:
         found = f"quota is held by jobs that wait for shared devices: Workload {some(sorted(waiters))}"
         remedy = "run 'explain' for their pods. To free the quota, set spec.active: false in the Workload"
-        yield Finding(CHECK, UNKNOWN, found, remedy)
+        yield Finding(CHECK, WARNING, found, remedy)
 
 
 def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[Finding]:
@@ -124,7 +124,7 @@ def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[Finding
             f"jobs of WorkloadPriorityClass {some(sorted(classes))} wait for shared devices, and their pods "
             "have no PriorityClass. The preemption of locks uses only the priority of pods"
         )
-        yield Finding(CHECK, UNKNOWN, found, "set priorityClassName in the pod templates")
+        yield Finding(CHECK, WARNING, found, "set priorityClassName in the pod templates")
 
 
 def _key(raw: Json) -> str:

@@ -15,7 +15,7 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
 from sharing_affinity.checks.doctor.autoscalers import KEEPS_NODE, TITLES, Autoscalers, Json
 from sharing_affinity.checks.doctor.node_groups import selects
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.pools import Pool
 
 CHECK: Final = "autoscaler"
@@ -34,7 +34,7 @@ class _Risk(NamedTuple):
 
 _NO_SCALE_UP: Final = {
     autoscaler: _Risk(
-        UNKNOWN, f"{title} adds no node for pods that wait for the shared devices of {{}}", _ADD_GROUP
+        WARNING, f"{title} adds no node for pods that wait for the shared devices of {{}}", _ADD_GROUP
     )
     for autoscaler, title in TITLES.items()
 }
@@ -97,7 +97,7 @@ def check(
         yield Finding(CHECK, OK, f"no node of {found} has shared devices now")
     else:
         remedy = f"create a {names.NODE_GROUP_KIND} (docs/tasks/autoscaling.md)"
-        yield Finding(CHECK, UNKNOWN, f"{found} will not add the first node with shared devices", remedy)
+        yield Finding(CHECK, WARNING, f"{found} will not add the first node with shared devices", remedy)
 
 
 def by_node(pools: Iterable[Pool]) -> dict[str, list[Pool]]:

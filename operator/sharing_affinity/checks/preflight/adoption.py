@@ -15,7 +15,7 @@ from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources
 from sharing_affinity.checks.preflight import bounds
-from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Denied, Finding, seen
+from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Denied, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.adoption import class_changes
@@ -107,7 +107,7 @@ async def _fences(client: Client, options: Options) -> list[Finding]:
         return [Finding("fence", WRONG, "the API server serves no DeviceTaintRules", remedy)]
     if rules != kinds.TAINT_RULES and not options.rule_fences:
         remedy = "start the operator with --rule-fences"
-        return [Finding("fence", UNKNOWN, "the API server serves only beta DeviceTaintRules", remedy)]
+        return [Finding("fence", WARNING, "the API server serves only beta DeviceTaintRules", remedy)]
     return []
 
 

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 from sharing_affinity.api import AffinityDriver, Claim
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import bounds
-from sharing_affinity.checks.verdicts import UNKNOWN, Finding
+from sharing_affinity.checks.verdicts import WARNING, Finding
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption import lock_limits
@@ -35,7 +35,7 @@ def check(
             f"namespace {namespace} uses {devices} device(s) of driver {driver}, and its limit is {limit}; "
             "its pods keep running, and new ones only join locks"
         )
-        found.append(Finding(bounds.CHECK, UNKNOWN, text, "raise its limit, if its pods have to run apart"))
+        found.append(Finding(bounds.CHECK, WARNING, text, "raise its limit, if its pods have to run apart"))
     return found, Outlook(tuple(effects))
 
 
@@ -46,4 +46,4 @@ def absent_namespaces(declared: AffinityDriver, existing: Collection[str]) -> It
             f"driver {declared.meta.name} has a lock limit for namespace {some(absent)}, which does not "
             f"exist{suggestion(absent[0], sorted(existing))}"
         )
-        yield Finding(bounds.CHECK, UNKNOWN, text, "correct the name, or create the namespace")
+        yield Finding(bounds.CHECK, WARNING, text, "correct the name, or create the namespace")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Final, NoReturn
 
-from sharing_affinity.checks.verdicts import WRONG, Finding
+from sharing_affinity.checks.verdicts import UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
@@ -18,7 +18,9 @@ def show(findings: Sequence[Finding], output: str, *, finished: bool = True) -> 
     """Print the findings. Returns the exit code. A check that has not ``finished`` is no success."""
     healthy = finished and all(finding.verdict != WRONG for finding in findings)
     if output != "table":
-        content = {"healthy": healthy, "findings": [asdict(finding) for finding in findings]}
+        # Programs rely on three verdicts.
+        stable = [replace(f, verdict=UNKNOWN) if f.verdict == WARNING else f for f in findings]
+        content = {"healthy": healthy, "findings": [asdict(finding) for finding in stable]}
         sys.stdout.write(formats.as_text(content, output))
     elif any(len(finding.found) > formats.width() - _OTHER_COLUMNS for finding in findings):
         # Only the last column is wrapped.
