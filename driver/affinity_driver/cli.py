@@ -17,6 +17,7 @@ from pathlib import Path
 import structlog
 
 from sharing_affinity import __version__
+from sharing_affinity._boolean_flags import BooleanParser
 
 from . import _command, doctor, node_status, probes
 from .deprecated import commands as deprecated
@@ -35,7 +36,7 @@ GOOD, BAD_INPUT, NO_ACCESS = 0, 2, 3
 
 
 def parser() -> argparse.ArgumentParser:
-    top = argparse.ArgumentParser(
+    top: argparse.ArgumentParser = BooleanParser(
         prog="affinity-driver", description="A DRA driver for mock devices that pods share."
     )
     top.add_argument(

@@ -26,6 +26,7 @@ from contextlib import contextmanager, nullcontext
 from typing import Any, NoReturn, Protocol, cast
 
 from sharing_affinity import __version__
+from sharing_affinity._boolean_flags import BooleanParser
 from sharing_affinity.command_errors import BAD_INPUT as BAD_INPUT
 from sharing_affinity.command_errors import FINDINGS as FINDINGS
 from sharing_affinity.command_errors import GOOD as GOOD
@@ -67,7 +68,7 @@ class _Formatter(argparse.HelpFormatter):
             self._action_max_length += 2  # the indent of subcommands, which argparse ignores
 
 
-class Parser(argparse.ArgumentParser):
+class Parser(BooleanParser):
     """Suggests the nearest choice for a misspelt one."""
 
     def __init__(self, **options: Any) -> None:

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import argparse
+import math
 import re
 from collections.abc import Sequence
 from typing import Any
+
+from sharing_affinity._boolean_flags import OPTIONAL_VALUE
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _SCHEDULERS = "default-scheduler,gke.io/optimize-utilization-scheduler"
@@ -132,8 +135,7 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
     )
     parser.add_argument(
         "--packing",
-        type=truth,
-        metavar="BOOL",
+        **OPTIONAL_VALUE,
         help="prefer nodes where a pod locks no further device (default: true)",
     )
     parser.add_argument(
@@ -173,12 +175,6 @@ def share(text: str) -> float:
     if not re.fullmatch(r"\d*\.?\d+", text) or float(text) > 1:
         raise argparse.ArgumentTypeError(f"must be a number from 0 to 1, such as 0.25, not {text!r}")
     return float(text)
-
-
-def truth(text: str) -> bool:
-    if text.lower() not in ("true", "false"):
-        raise argparse.ArgumentTypeError(f"must be true or false, not {text!r}")
-    return text.lower() == "true"
 
 
 def add_schedulers(parser: argparse._ActionsContainer) -> None:
@@ -257,3 +253,11 @@ def positive_duration(text: str) -> float:
     if not value > 0:
         raise argparse.ArgumentTypeError(f"must be more than 0, not {text}")
     return value
+
+
+def time_limit(text: str) -> float:
+    """An argument's type: a finite duration, or zero."""
+    seconds = duration(text)
+    if not 0 <= seconds < math.inf:
+        raise argparse.ArgumentTypeError(f'must be 0 or a duration like 30s or 5m, not "{text}"')
+    return seconds

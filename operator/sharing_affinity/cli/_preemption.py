@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from sharing_affinity._boolean_flags import OPTIONAL_VALUE
 from sharing_affinity.cli import _arguments
 
 _PLAIN = ("closed_share", "close_after", "reopen_after", "eviction_deadline", "repack", "repack_moves")
@@ -28,8 +29,7 @@ def add_mode(parser: argparse._ActionsContainer) -> None:
     )
     parser.add_argument(
         "--repack",
-        type=_arguments.truth,
-        metavar="BOOL",
+        **OPTIONAL_VALUE,
         help="for a pod that waits for a lock, move the replicas of a device to other devices with their "
         "values (default: false)",
     )

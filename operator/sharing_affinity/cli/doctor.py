@@ -10,8 +10,12 @@ import argparse
 _EPILOG = """\
 examples:
   sharing-affinity doctor
+  sharing-affinity doctor --wait        after an installation
   sharing-affinity doctor --driver nic.example.com
   sharing-affinity doctor --driver nic.example.com --service-account drivers/nic
+
+Verdicts: ok; warning (a risk); unknown (could not be checked); wrong.
+In JSON and YAML, a warning has the verdict unknown, too.
 
 Exit code: 0 if nothing is wrong, 1 if something is, 3 if your permissions allow
 almost no check.
@@ -39,6 +43,15 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         metavar="NAMESPACE/NAME",
         help="also check the permissions of the driver's ServiceAccount",
     )
+    parser.add_argument(
+        "--wait",
+        type=_arguments.time_limit,
+        nargs="?",
+        const=300.0,
+        default=0.0,
+        metavar="TIME",
+        help="repeat the checks until nothing is wrong, and give up after this long (without a value: 5m)",
+    )
     _arguments.add_lease(parser)
     _arguments.add_output(parser)
     _arguments.add_cluster(parser)
@@ -46,7 +59,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 no problems, 1 problems, 3 no access to the cluster."""
-    from sharing_affinity.checks.doctor import cluster
+    from sharing_affinity.checks.doctor import cluster, waiting
     from sharing_affinity.checks.verdicts import UNKNOWN, Denied
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
@@ -55,7 +68,10 @@ def run(args: argparse.Namespace) -> int:
     if args.service_account and not args.driver:
         raise CommandError("--service-account needs --driver")
     findings = _access.ask(
-        args, lambda client: cluster.check(client, args.driver, args.service_account, args.lease)
+        args,
+        lambda client: waiting.until_healthy(
+            lambda: cluster.check(client, args.driver, args.service_account, args.lease), args.wait
+        ),
     )
     if any(isinstance(finding, Denied) and finding.check == "drivers" for finding in findings):
         unknown = sum(finding.verdict == UNKNOWN for finding in findings)

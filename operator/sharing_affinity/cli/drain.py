@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import math
 import signal
 
 from sharing_affinity.cli import _arguments, _device
@@ -46,26 +45,19 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     add(
         "--timeout",
-        type=_time,
+        type=_arguments.time_limit,
         default=0.0,
         metavar="TIME",
         help="give up after this long, for example 10m; 0 waits for ever (default: 0s)",
     )
     add(
         "--settle",
-        type=_time,
+        type=_arguments.time_limit,
         default=10.0,
         metavar="TIME",
         help="expect allocations that were under way for this long after the cordon (default: 10s)",
     )
     _arguments.add_cluster(parser)
-
-
-def _time(text: str) -> float:
-    seconds = _arguments.duration(text)
-    if not 0 <= seconds < math.inf:
-        raise argparse.ArgumentTypeError(f'must be 0 or a duration like 30s or 5m, not "{text}"')
-    return seconds
 
 
 def run(args: argparse.Namespace) -> int:

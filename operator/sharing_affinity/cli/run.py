@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from sharing_affinity._boolean_flags import OPTIONAL_VALUE
 from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
 
 T = TypeVar("T", int, float)
@@ -41,9 +42,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     add(
         "--pod-conditions",
-        type=_arguments.truth,
+        **OPTIONAL_VALUE,
         default=True,
-        metavar="BOOL",
         help="set conditions on pods that wait: the reason, and the closed devices (default: true)",
     )
 

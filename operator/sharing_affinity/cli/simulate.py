@@ -12,11 +12,11 @@ from sharing_affinity.command_errors import GOOD
 _EPILOG = """\
 examples:
   sharing-affinity simulate -f examples/nic-subnet.yaml
-  sharing-affinity simulate -R -f my-app/
+  sharing-affinity simulate -f nodes.yaml -R -f my-app/
   sharing-affinity simulate -f nodes.yaml -k overlays/production
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
   sharing-affinity simulate --cluster -f new.yaml --lock-preemption=evict
-  sharing-affinity simulate --cluster -f new.yaml --repack=true
+  sharing-affinity simulate --cluster -f new.yaml --repack
 
 Exit code: 0 whether or not all pods were placed, 2 for bad input, 3 without
 access to the cluster.

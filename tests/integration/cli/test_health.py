@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
+import sys
 
 import pytest
 from harness import webhook
@@ -53,6 +55,19 @@ def test_doctor_follows_the_installation(own_control_plane):
     assert set(wrong) == {"leader", "policies", "webhook", "object", "slices"}
     assert "sharing-affinity-keep-rules" in wrong["policies"]
     assert "does not compile" in wrong["object"]
+
+
+@pytest.mark.long
+def test_doctor_waits_for_a_new_installation(own_control_plane):
+    admin = own_control_plane.kubeconfig
+    assert "leader" in doctor(admin, "--wait=1s")["wrong"]
+    argv = [sys.executable, "-m", "sharing_affinity", "doctor", "--wait=2m", f"--kubeconfig={admin}"]
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as waiting:
+        assert waiting.stderr.readline() == "waiting for leader, policies\n"
+        with running(install(own_control_plane), *QUICK_LEASE):
+            table, progress = waiting.communicate()
+    assert waiting.returncode == 0, table + progress
+    assert re.search(r"^ok +version .*^warning +webhook ", table, re.MULTILINE | re.DOTALL)
 
 
 def test_doctor_judges_drivers_without_an_operator(kubeconfig, site):

@@ -1,9 +1,10 @@
-"""Flags of the processes that can make no sense are refused at once, with exit code 2."""
+"""Flags take the forms of Kubernetes' programs. Values that can make no sense end with exit code 2."""
 
 from __future__ import annotations
 
 import pytest
 
+from affinity_driver import cli as driver_cli
 from sharing_affinity.cli import make_parser
 
 
@@ -17,6 +18,7 @@ from sharing_affinity.cli import make_parser
         ["run", "--clean-reserve", "50"],
         ["run", "--clean-reserve", "nan"],
         ["run", "--packing", "off"],
+        ["doctor", "--wait", "nan"],
         ["run", "--write-timeout", "0"],
         ["run", "--http", "127.0.0.1:x"],
         ["run", "--http", "0.0.0.0:70000"],
@@ -36,3 +38,36 @@ def test_refused(argv: list[str], capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.parametrize("http", ["", "0.0.0.0:8080", "[::1]:8080", ":0", "8080"])
 def test_addresses(http: str) -> None:
     assert make_parser()[0].parse_args(["run", "--http", http]).http == http
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        (
+            "run --repack --packing --pod-conditions",
+            {"repack": True, "packing": True, "pod_conditions": True},
+        ),
+        ("run --repack true --packing=False", {"repack": True, "packing": False}),
+        ("explain --repack web-0", {"repack": True, "target": ["web-0"]}),
+        ("explain --repack false web-0", {"repack": False, "target": ["web-0"]}),
+        ("simulate --cluster=true", {"cluster": True, "repack": None}),
+        ("run --leader-elect=false", {"leader_elect": False}),
+        ("run --no-leader-elect", {"leader_elect": False}),
+        ("run --no-leader-elect --leader-elect=true", {"leader_elect": True}),
+        ("cleanup --yes --yes=false", {"yes": False}),
+        ("locks --all-namespaces=false -n team", {"all_namespaces": False}),
+        ("doctor --wait", {"wait": 300}),
+    ],
+)
+def test_flags_with_and_without_a_value(line: str, expected: dict[str, object]) -> None:
+    parsed = vars(make_parser()[0].parse_args(line.split()))
+    assert {name: parsed[name] for name in expected} == expected
+
+
+def test_boolean_flags_of_the_driver(capsys: pytest.CaptureFixture[str]) -> None:
+    run = ["run", "--profile=nic", "--node-name=a"]
+    parsed = driver_cli.parser().parse_args([*run, "--pkey=true", "--no-publish=false", "--no-affinity"])
+    assert (parsed.pkey, parsed.no_publish, parsed.no_affinity) == (True, False, True)
+    with pytest.raises(SystemExit):
+        driver_cli.parser().parse_args([*run, "--pkey=no"])
+    assert "--pkey: must be true or false" in capsys.readouterr().err

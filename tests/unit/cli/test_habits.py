@@ -99,7 +99,7 @@ def test_help_imports_only_the_standard_library() -> None:
     )
     found = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
     ours = {name for name in found.split() if name.startswith("sharing_affinity.")}
-    assert {name.split(".")[1] for name in ours} == {"cli", "command_errors", "deprecated"}
+    assert {name.split(".")[1] for name in ours} == {"_boolean_flags", "cli", "command_errors", "deprecated"}
     assert not {"yaml", "aiohttp", "kubernetes_cel", "asyncio"} & set(found.split())
 
 
