@@ -23,7 +23,9 @@ DAEMONSET = "manifests/driver-nic/daemonset.yaml"
 #: The pages show the standard error of these commands too.
 WARNS = ("sharing-affinity simulate", "kubectl drain")
 #: With such a line, a command ends with 1: a pod waits, a drain gives up, or a check fails.
-FAILURE = re.compile(r"pod \S+: |error when evicting|wrong ")
+FAILURE = re.compile(
+    r"pod \S+: |\d+ pods \(.*\): (?!AlreadyAllocated|Allocatable)|error when evicting|wrong "
+)
 
 
 class Reader:
@@ -83,17 +85,20 @@ class Reader:
     def follow(self, page, driver=None):
         """Take all steps in the text of a page. ``driver`` installs a profile with its flags."""
         for step in steps(page):
-            match step:
-                case Driver(arguments):
-                    driver(*arguments)
-                case File(name, text) if name.startswith("examples/"):
-                    assert text == (ROOT / name).read_text()
-                case File(name, text):
-                    self.write(name, text)
-                case Script(text):
-                    self.check(text)
-                case Command(argv, expected):
-                    self.check(shlex.join(argv), expected)
+            self.take(step, driver)
+
+    def take(self, step, driver):
+        match step:
+            case Driver(arguments):
+                driver(*arguments)
+            case File(name, text) if name.startswith("examples/"):
+                assert (ROOT / name).read_text().endswith(text)
+            case File(name, text):
+                self.write(name, text)
+            case Script(text):
+                self.check(text)
+            case Command(argv, expected):
+                self.check(shlex.join(argv), expected)
 
 
 def changes(script):

@@ -25,8 +25,8 @@ def shown() -> Iterator[tuple[str, list[str]]]:
     for block in re.findall(r"```console\n(.*?)```", pages, re.DOTALL):
         for part in block.split("$ ")[1:]:
             line, *output = part.rstrip("\n").split("\n")
-            if re.search(r" -f (?!examples/)", line):
-                continue  # needs a file of its page, so that page has a test of its own
+            if re.search(r" -f (?!examples/)| --cluster | preflight ", line):
+                continue  # needs a cluster or a file of its page, so that page has a test of its own
             if line.startswith(PROMPT.removeprefix("$ ")) and " -f examples/" in line:
                 yield line.removeprefix(PROMPT.removeprefix("$ ")), output
 
