@@ -129,6 +129,12 @@ nav:
       - Workloads:
           - reference/rollouts.md
       - Clusters:
+          - reference/installation.md
+          - reference/monitoring.md
+          - reference/capacity.md
+          - reference/node-groups.md
+          - reference/kueue.md
+          - reference/drain.md
           - reference/credentials.md
           - reference/neighbours.md
           - security.md
