@@ -22,6 +22,9 @@ from pathlib import Path
 import pytest
 import yaml
 from harness import sizes
+from packaging import tags
+from packaging.requirements import Requirement
+from packaging.utils import parse_wheel_filename
 
 from e2e import versions
 from tools import uv
@@ -66,6 +69,37 @@ def test_lock_file_has_hashes_and_names_no_mirror():
     for package in packages:
         assert package["source"] == {"registry": "https://pypi.org/simple"}
         assert all("url" in wheel and wheel["hash"].startswith("sha256:") for wheel in package["wheels"])
+
+
+@pytest.fixture(scope="module")
+def wheels_of_the_command_line():
+    """The tags of the locked wheels, by each requirement of `make try`."""
+    locked = {f"{one['name']}=={one.get('version')}": one for one in tomllib.loads(LOCK)["package"]}
+    return {
+        Requirement(line): {
+            tag
+            for wheel in locked[line.split()[0]]["wheels"]
+            for tag in parse_wheel_filename(wheel["url"].rpartition("/")[2])[3]
+        }
+        for line in uv.export("--group=backend", "--no-hashes").splitlines()
+    }
+
+
+@pytest.mark.parametrize("minor", range(11, 16))
+@pytest.mark.parametrize(
+    "host", ["linux x86_64", "linux aarch64", "darwin x86_64", "darwin arm64", "win32 amd64"]
+)
+def test_the_command_line_needs_no_compiler(wheels_of_the_command_line, minor, host):
+    system, machine = host.split()
+    platforms = {
+        "linux": [f"manylinux_2_{glibc}_{machine}" for glibc in range(5, 29)],
+        "darwin": list(tags.mac_platforms((13 if minor < 15 else 15, 0), machine)),
+        "win32": [f"win_{machine}"],
+    }[system]
+    usable = {*tags.cpython_tags((3, minor), [f"cp3{minor}"], platforms), tags.Tag("py3", "none", "any")}
+    there = {"sys_platform": system, "python_full_version": f"3.{minor}.0"}
+    missing = [wanted for wanted, offered in wheels_of_the_command_line.items() if not offered & usable]
+    assert [wanted.name for wanted in missing if not wanted.marker or wanted.marker.evaluate(there)] == []
 
 
 def test_the_hosted_matrix_has_the_oldest_python_and_that_of_the_images():
