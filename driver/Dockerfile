@@ -18,6 +18,9 @@ COPY operator/kubernetes_cel /app/kubernetes_cel
 COPY operator/sharing_affinity /app/sharing_affinity
 COPY driver/affinity_driver /app/affinity_driver
 COPY driver/entrypoint /usr/local/bin/affinity-driver
+# COPY keeps the modes and line ends of the clone, which may have umask 027 or CRLF.
+RUN chmod -R u=rwX,go=rX /app/kubernetes_cel /app/sharing_affinity /app/affinity_driver \
+ && sed -i 's/\r$//' /usr/local/bin/affinity-driver && chmod 755 /usr/local/bin/affinity-driver
 # Containers cannot write bytecode, and the base image has none for the standard library.
 RUN python -m compileall -q -j0 --invalidation-mode=unchecked-hash \
     -x '/(tests?|site-packages)/|/kubernetes/(aio|client/api|client/models)/(?!__init__)' /app /usr/local/lib/python3*

@@ -18,6 +18,9 @@ COPY operator/sharing_affinity /app/sharing_affinity
 COPY crds /app/sharing_affinity/_crds
 COPY manifests/policies /app/sharing_affinity/_policies
 COPY operator/entrypoint /usr/local/bin/sharing-affinity
+# COPY keeps the modes and line ends of the clone, which may have umask 027 or CRLF.
+RUN chmod -R u=rwX,go=rX /app/kubernetes_cel /app/sharing_affinity \
+ && sed -i 's/\r$//' /usr/local/bin/sharing-affinity && chmod 755 /usr/local/bin/sharing-affinity
 # Containers cannot write bytecode, and the base image has none for the standard library.
 RUN python -m compileall -q -j0 --invalidation-mode=unchecked-hash \
     -x '/(tests?|site-packages)/|/kubernetes/(aio|client/api|client/models)/(?!__init__)' /app /usr/local/lib/python3*

@@ -246,7 +246,7 @@ def _code_layer(application: Application, root: Path, python: str) -> bytes:
     bytecode.add(layer, python)
     layer.symlink("usr/local/bin/python3", "/usr/bin/python3")  # where the Dockerfiles' base has it
     script = _file(application, root, "entrypoint", application.command)
-    layer.file(f"usr/local/bin/{application.command}", script.read_bytes(), 0o755)
+    layer.file(f"usr/local/bin/{application.command}", script.read_bytes().replace(b"\r\n", b"\n"), 0o755)
     return layer.content()
 
 
