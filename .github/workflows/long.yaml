@@ -12,21 +12,21 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
           fetch-depth: 0 # upgrades are tested from the revision before
-      - uses: actions/setup-python@a26af69be951a213d495a4c3e4e4022e16d87065 # v5.6.0
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: "3.11"
-      - uses: actions/cache@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.cache/dra-sharing-affinity
           key: long-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/versions.py', 'e2e/recipe.py', 'tests/oracle/**/go.*') }}
           restore-keys: cluster-${{ runner.os }}-${{ runner.arch }}- # those of ci, which lack Kubernetes 1.38, Karpenter and Kueue
       - name: long tests and Kubernetes 1.38, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: failure()
         with:
           name: results

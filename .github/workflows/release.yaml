@@ -17,7 +17,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates gh git make python3 qemu-user
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: log in to the registry
