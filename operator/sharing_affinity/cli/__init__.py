@@ -16,8 +16,10 @@ from __future__ import annotations
 
 import argparse
 import atexit
+import errno
 import gc
 import importlib
+import io
 import os
 import pkgutil
 import sys
@@ -151,8 +153,16 @@ def _command_first(argv: Sequence[str], commands: Collection[str]) -> list[str]:
     return [*words[:end], *(own if words[0] in _WITHOUT_CLUSTER else flags), *words[end:]]
 
 
+def _is_closed_pipe(error: OSError) -> bool:
+    on_windows = sys.platform == "win32" and error.errno == errno.EINVAL and error.filename is None
+    return on_windows or isinstance(error, BrokenPipeError)
+
+
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one subcommand and return its exit code (0 good, 1 findings, 2 bad input, 3 no access)."""
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.encoding.lower() != "utf-8":
+        # As kubectl does. On Windows, a pipe has a code page that lacks most characters.
+        sys.stdout.reconfigure(encoding="utf-8", errors=sys.stdout.errors)
     parser, known = make_parser()
     if "_ARGCOMPLETE" in os.environ:
         from argcomplete import autocomplete
@@ -188,7 +198,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         return BAD_INPUT
     except MemoryError:
         code = _OUT_OF_MEMORY  # the message waits until the traceback has released the objects
-    except BrokenPipeError:
+    except OSError as error:
+        if not _is_closed_pipe(error):
+            raise
         # The reader of the pipe (head, less) has ended. Discard the rest of the output.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     except KeyboardInterrupt:

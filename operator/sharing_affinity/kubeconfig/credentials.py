@@ -6,6 +6,7 @@ import re
 import ssl
 import tempfile
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, Final
 
 LIFETIME: Final = 600.0
@@ -65,10 +66,11 @@ class Tls:
                 context.load_default_certs()
             part = "client-certificate and client-key"
             if self.certificate:
-                with tempfile.NamedTemporaryFile() as pair:  # the ssl module reads key pairs only from files
-                    pair.write(self.certificate)
-                    pair.flush()
-                    context.load_cert_chain(pair.name, password=_refuse_password)
+                # The ssl module reads key pairs only from files, and on Windows only from closed ones.
+                with tempfile.TemporaryDirectory() as private:
+                    pair = Path(private, "pair.pem")
+                    pair.write_bytes(self.certificate)
+                    context.load_cert_chain(pair, password=_refuse_password)
         except (OSError, ValueError) as error:
             raise KubeconfigError(
                 f"the certificates of the kubeconfig cannot be used: {part}: {error}"

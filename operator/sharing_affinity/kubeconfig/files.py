@@ -105,6 +105,6 @@ def parse(data: bytes) -> Any:
 def _anchored(entry: Entry, folder: Path) -> Entry:
     """Make paths absolute. A command without a slash stays as it is, to be searched in ``$PATH``."""
     result = {name: str(folder / value) if name in _PATHS else value for name, value in entry.items()}
-    if "/" in (command := entry.get("exec", {}).get("command", "")):
+    if "/" in (command := entry.get("exec", {}).get("command", "")) or os.sep in command:
         result["exec"] = {**entry["exec"], "command": str(folder / command)}
     return result

@@ -10,6 +10,7 @@ import base64
 import json
 import math
 import os
+import shutil
 import subprocess
 import sys
 from datetime import datetime
@@ -49,9 +50,12 @@ def run(plugin: Entry, cluster: Entry, authority: bytes) -> Issued:
         spec["cluster"] = _cluster_info(cluster, authority)
     info = {"apiVersion": version, "kind": "ExecCredential", "spec": spec}
     environment = {item["name"]: item.get("value", "") for item in plugin.get("env", ()) if "name" in item}
+    program = plugin["command"]
+    if sys.platform == "win32":  # subprocess finds only NAME.exe, and kubectl also NAME.cmd
+        program = shutil.which(program) or program
     try:
         done = subprocess.run(
-            [plugin["command"], *plugin.get("args", ())],
+            [program, *plugin.get("args", ())],
             env={**os.environ, **environment, "KUBERNETES_EXEC_INFO": json.dumps(info)},
             stdin=None if interactive else subprocess.DEVNULL,
             stdout=subprocess.PIPE,

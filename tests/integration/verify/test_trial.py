@@ -6,7 +6,7 @@ import threading
 from contextlib import suppress
 
 import pytest
-from harness import gpus
+from harness import gpus, windows
 from harness import objects as o
 from harness.admission import PLAIN_POD, admits
 from harness.adopted import is_ready
@@ -88,13 +88,13 @@ def adopt(site, node, devices, counters=()):
     eventually("the driver to be ready", lambda: is_ready(site))
 
 
-def verify(site, folder, *flags, **request):
+def verify(site, folder, *flags, run=command, **request):
     """Run the command with two claims. Returns its exit code, its answer and its progress."""
     requests = [o.request(device_class=site.device_class, **request)]
     claims = [o.claim(s, requests=requests, configs=site.claim_spec(s)["devices"]["config"]) for s in "ab"]
     (folder / "claims.json").write_text("\n".join(map(json.dumps, claims)))
     argv = ("--driver", site.driver, "-f", str(folder / "claims.json"), "--image=none", "-o", "json", *flags)
-    done = command(site.cluster.kubeconfig, "verify", *argv)
+    done = run(site.cluster.kubeconfig, "verify", *argv)
     assert done.stdout, done.stderr
     return done.returncode, json.loads(done.stdout), done.stderr
 
@@ -108,6 +108,13 @@ def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path):
     assert [(f["check"], f["verdict"]) for f in answer["findings"]] == [(s, "ok") for s in STEPS], answer
     assert code == 0
     assert "memory=10Gi" in progress
+
+
+@pytest.mark.long
+def test_without_the_signals_that_windows_lacks(site, kubelet, tmp_path):
+    site.publish(kubelet.node)
+    code, answer, _ = verify(site, tmp_path, run=windows.command)
+    assert (code, [finding["check"] for finding in answer["findings"]]) == (0, STEPS)
 
 
 def test_a_pod_that_ends_is_no_fault_and_no_success(site, kubelet, tmp_path):

@@ -76,8 +76,9 @@ async def check(
     plan = planning.plan(await snapshot.read(client, ESSENTIAL), driver, configs, device_class, version)
     trial = Trial(client, plan, image or await _operator_image(client))
     # A closed terminal ends the test like Ctrl-C.
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
+    for name in ("SIGTERM", "SIGHUP", "SIGBREAK"):
+        if hasattr(signal, name):
+            signal.signal(getattr(signal, name), signal.default_int_handler)
     try:
         await client.request("POST", NAMESPACES.path, body={"metadata": {"name": trial.namespace}})
         return await trial.run(yes)

@@ -93,6 +93,7 @@ def fits(rows: Sequence[Sequence[str]]) -> bool:
 
 def _coloured(cell: str) -> str:
     colour = _COLOURS.get(cell)
-    if colour is None or not sys.stdout.isatty() or "NO_COLOR" in os.environ:
+    # The console of Windows prints escape sequences as text.
+    if colour is None or not sys.stdout.isatty() or "NO_COLOR" in os.environ or sys.platform == "win32":
         return cell
     return f"\x1b[{colour}m{cell}\x1b[0m"

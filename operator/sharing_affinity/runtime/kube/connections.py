@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import ssl
+import sys
 from collections.abc import Sequence
 from typing import Any
 
@@ -81,6 +82,6 @@ def _reason(error: Exception) -> str:
             return f"certificate verify failed: {problem}; check certificate-authority and tls-server-name"
         case ssl.SSLError():  # its errno is a code of OpenSSL, not of the system
             return f"TLS handshake failed: {error}"
-        case OSError(errno=int(number)) if number > 0:
+        case OSError(errno=int(number)) if number > 0 and sys.platform != "win32":  # it has other codes
             return os.strerror(number)
     return getattr(error, "strerror", None) or str(error) or type(error).__name__

@@ -7,18 +7,19 @@ time for which the machine was suspended.
 from __future__ import annotations
 
 import datetime
+import sys
 import time
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import TypeVar
 
 T = TypeVar("T")
-
-_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
 def elapsed() -> float:
     """Seconds since a fixed moment in the past."""
-    return time.clock_gettime(_CLOCK)
+    if sys.platform == "win32":
+        return time.monotonic()
+    return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
 def epoch_clock(

@@ -26,7 +26,8 @@ def configure(form: str = "auto", level: str = "info", stream: TextIO | None = N
     if as_json:
         final: list[Any] = [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]
     else:
-        final = [structlog.dev.ConsoleRenderer(colors=target.isatty())]
+        # On Windows, structlog refuses colours without the package colorama.
+        final = [structlog.dev.ConsoleRenderer(colors=target.isatty() and sys.platform != "win32")]
     structlog.configure(
         processors=[*shared, *final],
         wrapper_class=structlog.make_filtering_bound_logger(number),
