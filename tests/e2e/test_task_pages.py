@@ -1,7 +1,7 @@
-"""The task pages with the mock FPGA driver: commands print what the pages say, and replicas stay ready."""
+"""The task pages with the mock drivers: commands print what the pages say, and replicas stay ready."""
 
 import json
-import shlex
+import re
 from functools import partial
 
 import pytest
@@ -11,7 +11,7 @@ from harness.operator import STEADY_LEASE
 from harness.reader import Reader
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
-from harness.transcripts import Command, Driver, File, Script, steps
+from harness.transcripts import Command, Driver, Script, steps
 
 from e2e import images, local
 from e2e.cluster import wait_for
@@ -24,18 +24,17 @@ pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 SETTLE = "--fence-settle=1"
 SLICES = "resourceslices,sharingaffinityslices"
 DRIVER = ("-n", DRIVER_NAMESPACES["fpga"], "daemonset/affinity-driver-fpga")
+OVERLAY = re.compile(r"kubectl kustomize manifests/overlays/(\w+)")
 
 
 @pytest.fixture(scope="module")
 def installed(two_nodes):
     made = AsPods(two_nodes, two_nodes.node("node-a"))
     try:
-        two_nodes.kubectl("delete", SLICES, "--all")  # `locks` would show the devices of earlier tests
         made.operators(*STEADY_LEASE, SETTLE)
         yield made
     finally:
         made.stop()
-        two_nodes.kubectl("delete", SLICES, "--all")
         two_nodes.kubectl("delete", "--ignore-not-found", "deviceclass", "shared-fpga.sharingaffinity.dev")
 
 
@@ -52,11 +51,15 @@ def other(two_nodes, namespace):
 
 @pytest.fixture
 def reader(two_nodes, installed, namespace, tmp_path):
+    two_nodes.kubectl("delete", SLICES, "--all")  # `locks` would show the devices of earlier tests
     yield Reader(two_nodes, namespace, tmp_path)
     two_nodes.kubectl("uncordon", "node-a", "node-b")
     # Pods can only end while the driver runs.
     two_nodes.kubectl("-n", namespace, "delete", "deployments", "--all", "--cascade=foreground", timeout=120)
     two_nodes.kubectl("-n", namespace, "delete", "pods", "--all", timeout=120)
+    for drivers in DRIVER_NAMESPACES.values():
+        two_nodes.kubectl("-n", drivers, "delete", "daemonsets", "--all", "--cascade=foreground", timeout=120)
+    two_nodes.kubectl("delete", f"{SLICES},sharingaffinitydrivers", "--all")
 
 
 def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, namespace):
@@ -120,7 +123,7 @@ def test_a_setting_changes_and_returns_while_another_team_waits(
         wait_for("the watch to see the third rollout", lambda: len(whole_revisions(history)) == 4)
 
     assert not history.problem
-    assert whole_revisions(history) == ["ml-v1", "ml-v2", "ml-v1", "ml-v2"]
+    assert whole_revisions(history) == ["proxy-subnet-a", "proxy-subnet-b"] * 2
     assert min(map(len, available(history))) == 8 - 4
     assert not any(condition(pod, "DisruptionTarget") for _, _, pod in history.events)
     assert not node_of(waiter(two_nodes, other))
@@ -141,21 +144,41 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
             follow(step, reader, installed)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("page", ["pending", "files", "lock-limits", "preemption", "density"])
+def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, namespace, page):
+    for step in steps((ROOT / f"docs/tasks/{page}.md").read_text()):
+        follow(step, reader, installed)
+    assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
+
+
+@pytest.mark.long
+def test_a_new_user_goes_from_page_to_page_with_an_adopted_driver(two_nodes, installed, reader, namespace):
+    adoption, undo = (ROOT / "docs/tasks/drivers.md").read_text().split("\n## Undo\n")
+    for step in steps(adoption):
+        follow(step, reader, installed)
+    names = ("shared-devices", "change-a-setting", "lock-limits", "pending")
+    for page in (*((ROOT / f"docs/tasks/{name}.md").read_text() for name in names), undo):
+        assert two_nodes.kubectl("get", "sharingaffinityslices") == ""
+        assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
+        for step in steps(page):
+            if not isinstance(step, Driver):
+                follow(step, reader, installed)
+
+
 def follow(step, reader, installed):
-    match step:
-        case Driver((profile, *flags)):
-            installed.driver(SETTLE, "--program-seconds=1", *flags, profile=profile)
-        case File(name, text):
-            assert text == (ROOT / name).read_text()
-        case Script(text):
-            reader.check(text)
-        case Command(argv, expected):
-            reader.check(shlex.join(argv), expected)
+    def driver(profile, *flags):
+        installed.driver(SETTLE, "--program-seconds=1", *flags, profile=profile)
+
+    if isinstance(step, Script) and (overlay := OVERLAY.match(step.text)):
+        installed.operators(*STEADY_LEASE, SETTLE, overlay=overlay[1])
+    else:
+        reader.take(step, driver)
 
 
 def start_waiter(cluster, namespace):
-    """Start a pod with a third bitstream and the default priority, and wait until it is refused."""
-    text = (ROOT / "examples/fpga-deployment.yaml").read_text().replace("ml-v1", "crypto")
+    """Start a pod with a third subnet and the default priority, and wait until it is refused."""
+    text = (ROOT / "examples/deployment.yaml").read_text().replace("subnet-a", "subnet-c")
     template, deployment = yaml.safe_load_all(text)
     spec = deployment["spec"]["template"]["spec"]
     spec["containers"][0]["image"] = images.TEST

@@ -1,6 +1,7 @@
 """What the commands say about lock limits and accepted values."""
 
 import json
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -29,12 +30,14 @@ def test_a_wrong_bound_is_refused_with_its_field(cli, spec, path):
     assert (code, path in err) == (2, True)
 
 
-def test_the_page_shows_what_the_command_prints(cli, tmp_path):
+def test_the_page_shows_what_the_command_prints(cli, tmp_path, monkeypatch):
     root = Path(__file__).parents[3]
-    file, command, *_ = steps((root / "docs/tasks/lock-limits.md").read_text())
-    (tmp_path / file.name).write_text(file.text)
-    paths = {file.name: tmp_path / file.name, "examples/nic-subnet.yaml": root / "examples/nic-subnet.yaml"}
-    printed = cli.run(*(str(paths.get(word, word)) for word in command.argv[1:]))[1]
+    section = (root / "docs/tasks/lock-limits.md").read_text().split("## Try it on files")[1]
+    script, command, *_ = steps(section)
+    (tmp_path / "examples").symlink_to(root / "examples")
+    monkeypatch.chdir(tmp_path)
+    subprocess.run(["sh", "-ec", script.text], check=True)
+    printed = cli.run(*command.argv[1:])[1]
     assert difference(command.expected, printed) == ""
 
 
