@@ -29,7 +29,7 @@ def test_a_cluster_command_gets_as_far_as_its_key(tmp_path):
     certificates.write(tmp_path)
     user = {"client-certificate": "ca.crt", "client-key": "ca.crt"}
     with Endpoints(tmp_path) as endpoints:
-        cluster = {"server": f"https://127.0.0.1:{endpoints.server()}"}
+        cluster = {"server": f"https://127.0.0.1:{endpoints.server()}", "certificate-authority": "ca.crt"}
         (tmp_path / "config").write_text(json.dumps(clients.config(cluster, user)))
         done = windows.command(tmp_path / "config", "locks")
     assert done.returncode == 3, done.stderr
