@@ -9,7 +9,9 @@ import structlog
 def configure(form: str = "auto", level: str = "info") -> None:
     """Set up structlog. ``form`` is ``json``, ``console``, or ``auto`` for console on a terminal."""
     console = form == "console" or (form == "auto" and sys.stderr.isatty())
-    renderer = structlog.dev.ConsoleRenderer() if console else structlog.processors.JSONRenderer(default=str)
+    # If the package rich is installed, the default prints local variables, and so credentials.
+    readable = structlog.dev.ConsoleRenderer(exception_formatter=structlog.dev.plain_traceback)
+    renderer = readable if console else structlog.processors.JSONRenderer(default=str)
     structlog.configure(
         processors=[
             structlog.contextvars.merge_contextvars,

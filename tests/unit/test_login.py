@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
+import gc
 import json
 import shutil
 import ssl
@@ -236,3 +238,33 @@ async def test_a_login_outlasts_the_request_that_began_it(endpoints: Endpoints) 
         Path("done").touch()  # noqa: ASYNC240
         await client.request("GET", "/version")
     assert (tokens(endpoints), Path("runs").read_text()) == (["issued"], "run\n")  # noqa: ASYNC240
+
+
+async def test_a_failed_login_that_no_request_awaits_logs_nothing(tmp_path: Path) -> None:
+    logged: list[str] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: logged.append(context["message"]))
+    request = asyncio.create_task(Login(str(tmp_path / "absent")).credentials())
+    await asyncio.sleep(0)
+    request.cancel()
+    await asyncio.wait(asyncio.all_tasks() - {asyncio.current_task()})
+    del request
+    await asyncio.sleep(0)
+    gc.collect()
+    assert logged == []
+
+
+@pytest.mark.parametrize(
+    ("package", "form"), [("sharing_affinity.runtime.process", "text"), ("affinity_driver", "console")]
+)
+def test_logged_tracebacks_show_no_variables(package: str, form: str) -> None:
+    program = f"""
+import structlog, sys
+from {package} import logs
+def fail(token): raise ValueError
+logs.configure("{form}")
+try: fail(sys.argv[1])
+except ValueError: structlog.get_logger().exception("failed")
+"""
+    logged = subprocess.run([sys.executable, "-c", program, "hunter2"], capture_output=True, text=True).stderr
+    assert "ValueError" in logged
+    assert "hunter2" not in logged

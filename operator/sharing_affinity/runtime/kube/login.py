@@ -65,6 +65,8 @@ class Login:
             self._finding = asyncio.create_task(
                 asyncio.to_thread(kubeconfig_file.find, self.kubeconfig, self.context, self.impersonation)
             )
+            # If no request follows, asyncio would log the error with a traceback.
+            self._finding.add_done_callback(lambda task: task.cancelled() or task.exception())
         await asyncio.wait([self._finding])
         finished, self._finding = self._finding, None
         found = finished.result()

@@ -27,7 +27,11 @@ def configure(form: str = "auto", level: str = "info", stream: TextIO | None = N
         final: list[Any] = [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]
     else:
         # On Windows, structlog refuses colours without the package colorama.
-        final = [structlog.dev.ConsoleRenderer(colors=target.isatty() and sys.platform != "win32")]
+        colours = target.isatty() and sys.platform != "win32"
+        # If the package rich is installed, the default prints local variables, and so credentials.
+        final = [
+            structlog.dev.ConsoleRenderer(colors=colours, exception_formatter=structlog.dev.plain_traceback)
+        ]
     structlog.configure(
         processors=[*shared, *final],
         wrapper_class=structlog.make_filtering_bound_logger(number),
