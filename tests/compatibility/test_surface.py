@@ -2,6 +2,7 @@
 
 import pytest
 
+from e2e import revisions
 from tools import surface
 
 
@@ -14,6 +15,11 @@ def test_nothing_has_gone(offered):
     assert surface.gone(surface.listed(), offered) == [], (
         "users rely on these: forward them in the package's `deprecated`, see docs/reference/compatibility.md"
     )
+
+
+def test_no_line_of_the_last_release_was_deleted(tmp_path):
+    released = revisions.extract(revisions.RELEASES[-1], tmp_path) / surface.LIST.relative_to(surface.ROOT)
+    assert set(released.read_text().splitlines()) - surface.listed() == set()
 
 
 def test_everything_public_is_listed(offered):
