@@ -127,7 +127,13 @@ nav:
           - reference/metrics.md
           - reference/glossary.md
       - Workloads:
+          - reference/placement-rules.md
           - reference/rollouts.md
+          - reference/preemption-rules.md
+          - reference/repacking-rules.md
+          - reference/lock-limit-rules.md
+          - reference/explain.md
+          - reference/simulation.md
       - Clusters:
           - reference/installation.md
           - reference/monitoring.md
