@@ -3,7 +3,7 @@
 #
 #   sharing-affinity simulate -f examples/dra-example-driver.yaml
 #
-# docs/tasks/drivers.md has the steps. On a cluster with the driver, you need only the first object.
+# docs/reference/drivers.md has the steps. On a cluster with the driver, you need only the first object.
 ---
 # The driver applies the last config. The defaults are those that it assumes.
 apiVersion: sharingaffinity.dev/v1alpha1

@@ -86,7 +86,7 @@ def follow(two_nodes, namespace, tmp_path, verify):
         installed.operators(*STEADY_LEASE, "--fence-settle=1", on_page(r"--self-tainting-drivers=[\w.]+"))
         yield follow
     finally:
-        for script, _ in tutorial.commands("Remove the driver", "Use real hardware"):
+        for script, _ in tutorial.commands("Undo", "What's next"):
             tutorial.run(project, reader.environment, script.replace("delete", "delete --ignore-not-found"))
         installed.stop()
 
@@ -100,7 +100,7 @@ def test_the_driver_is_deployed_used_and_removed(two_nodes, namespace, follow):
     def in_pod(pod, *command):
         return two_nodes.kubectl("exec", "-n", namespace, pod["metadata"]["name"], "--", *command).strip()
 
-    follow("Deploy the driver", "Remove the driver")
+    follow("Deploy the driver", "Undo")
     devices = {"red": set(), "blue": set()}
     for pod in two_nodes.request("GET", f"/api/v1/namespaces/{namespace}/pods")["items"]:
         device = in_pod(pod, "printenv", "CRYPTO_DEVICE")
@@ -110,7 +110,7 @@ def test_the_driver_is_deployed_used_and_removed(two_nodes, namespace, follow):
     assert devices["red"].isdisjoint(devices["blue"])
     assert sorted(len(list(session.iterdir())) for session in sessions()) == [1, 4, 4, 4]
 
-    follow("Remove the driver", "Use real hardware")
+    follow("Undo", "What's next")
     assert sessions() == []
     assert [path for node in two_nodes.nodes() for path in node.cdi.glob(f"{DRIVER}*")] == []
     assert DRIVER not in two_nodes.kubectl("get", "resourceslices,sharingaffinityslices,deviceclasses")

@@ -1,4 +1,4 @@
-"""docs/tasks/cel.md is true: its idioms compile within the budget, what it calls refused is over it."""
+"""The pages on CEL are true: their commands work, idioms fit the budget, refused expressions exceed it."""
 
 from __future__ import annotations
 
@@ -6,17 +6,19 @@ import re
 from pathlib import Path
 
 import pytest
+from harness.transcripts import Command, File, difference, steps
 
 from kubernetes_cel import from_json
 from sharing_affinity import extraction
 from sharing_affinity.api import names
 
 TEXT = (Path(__file__).parents[3] / "docs/tasks/cel.md").read_text()
+REFERENCE = (Path(__file__).parents[3] / "docs/reference/cel.md").read_text()
 ENVIRONMENT = extraction.environment()
 IDIOMS = re.findall(r"```cel\n(.*?)```", TEXT, re.S)
 REFUSED = [
     line.split("|")[1:4]
-    for line in TEXT.split("### What admission refuses")[1].split("\n## ")[0].splitlines()
+    for line in REFERENCE.split("### What admission refuses")[1].split("\n## ")[0].splitlines()
     if line.startswith("| `")
 ]
 
@@ -46,6 +48,17 @@ def test_optional_numbers_and_booleans_give_their_values() -> None:
     programs = [ENVIRONMENT.compile(block, "string") for block in IDIOMS if "hasValue()" in block]
     values = [[program.evaluate({"parameters": from_json(one)}) for one in configs] for program in programs]
     assert values == [["0", "0", "7"], ["false", "false", "true"], ["", "0", "7"]]
+
+
+def test_the_commands_print_what_the_page_shows(cli, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for step in steps(TEXT):
+        if isinstance(step, File):
+            Path(step.name).write_text(step.text)
+        else:
+            assert isinstance(step, Command)
+            code, out, err = cli.run(*step.argv[1:])
+            assert (code, difference(step.expected, out + err)) == (0, ""), out + err
 
 
 def test_there_is_something_to_test() -> None:

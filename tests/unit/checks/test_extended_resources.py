@@ -219,8 +219,8 @@ def test_pods_of_two_classes_that_share_a_device_today():
 
 def test_the_page_for_nvidia_leads_to_a_clean_preflight(cli):
     page = (recipes.EXAMPLES.parent / "docs/tasks/nvidia.md").read_text()
-    blocks = (yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL))
-    _, own, driver, short = blocks
+    blocks = (yaml.safe_load(block) for block in re.findall(r"```yaml title\S+\n(.*?)```", page, re.DOTALL))
+    own, driver, short = blocks
     stock = recipes.objects("nvidia-time-slicing", "DeviceClass", "Node", "ResourceSlice")
     labelled = [*stock, own]
     proposal = adoption.Proposal((driver["metadata"]["name"],), (driver,))

@@ -5,15 +5,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import pytest
-
 from sharing_affinity.checks.lint import slices
-from sharing_affinity.cli import make_parser
 from sharing_affinity.manifests.documents import read
 
 ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "docs/reference/driver-contract.md").read_text()
-PYTHON = (ROOT / "docs/tasks/python-driver.md").read_text()
+PYTHON = (ROOT / "docs/reference/python-library.md").read_text()
 
 
 def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:
@@ -30,10 +27,3 @@ def test_files_exist() -> None:
     assert names
     for name in names:
         assert (ROOT / "driver/affinity_driver" / name).exists() or (ROOT / name).exists(), name
-
-
-@pytest.mark.parametrize(
-    "line", re.findall(r"^\$ sharing-affinity (extractors .*?)\s*(?:#.*)?$", TEXT, re.MULTILINE)
-)
-def test_commands_are_understood(line: str) -> None:
-    assert make_parser()[0].parse_args(line.split()).command == "extractors"

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any
 
-import yaml
 from harness import recipes
 from harness.commands import Cli
 
@@ -33,9 +31,3 @@ def test_a_claim_that_only_joins_leaves_the_clean_device_alone(cli: Cli) -> None
     rest = recipes.objects(RECIPE, "Node", "SharingAffinitySlice", "ResourceSlice", "DeviceClass")
     pods = [pod for pod in recipes.objects(RECIPE, "Pod") if pod["metadata"]["name"] in ("only-b", "a-or-b")]
     assert places(cli, cli.file(*rest, template("only-b"), joining, *pods))["a-or-b"] == ("eth1", "subnet-b")
-
-
-def test_the_page_shows_the_tested_claim() -> None:
-    text = (recipes.EXAMPLES.parent / "docs/tasks/network-recipes.md").read_text()
-    blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)]
-    assert template("a-or-b")["spec"]["spec"]["devices"] in blocks

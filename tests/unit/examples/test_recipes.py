@@ -40,15 +40,22 @@ def test_lint_finds_nothing(cli, recipe):
 
 
 @pytest.mark.parametrize(
-    ("page", "shown"), [("nvidia", [NVIDIA]), ("network-recipes", [CNI, ALIGNED]), ("drivers", [EXAMPLE])]
+    ("page", "shown"),
+    [
+        ("tasks/nvidia", [NVIDIA]),
+        ("tasks/network-recipes", [CNI, ALIGNED, "any-subnet"]),
+        ("reference/drivers", [EXAMPLE]),
+    ],
 )
 def test_pages_show_the_tested_objects(page, shown):
-    text = (recipes.EXAMPLES.parent / "docs/tasks" / f"{page}.md").read_text()
-    sections = text.partition("\n## ")[2]
-    blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml\n(.*?)```", sections, re.DOTALL)]
+    text = (recipes.EXAMPLES.parent / "docs" / f"{page}.md").read_text()
+    blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml[^\n]*\n(.*?)```", text, re.DOTALL)]
 
-    tested = [recipes.objects(recipe, "SharingAffinityDriver")[-1] for recipe in shown]
+    tested = [one for recipe in shown for one in recipes.objects(recipe, "SharingAffinityDriver")[-1:]]
     assert [block for block in blocks if block.get("kind") == "SharingAffinityDriver"] == tested
+    templates = [block for block in blocks if block.get("kind") == "ResourceClaimTemplate"]
+    for template, recipe in zip(templates, (one for one in shown if one != EXAMPLE), strict=True):
+        assert template["spec"] in [one["spec"] for one in recipes.objects(recipe, "ResourceClaimTemplate")]
 
 
 def test_both_gpu_recipes_have_the_same_keys():
