@@ -9,7 +9,7 @@ MODULES = "colorama fcntl grp pty pwd readline resource syslog termios tty uvloo
 NAMES = {
     "time": r"CLOCK_.*|clock_.*|pthread_.*|tzset",
     "signal": r"SIG(?!ABRT|FPE|ILL|INT|SEGV|TERM|_).*|alarm|pause|pthread_.*|[gs]etitimer",
-    "os": r"[gs]ete?[ug]id|f?chown|fork|getloadavg|killpg|mkfifo|sched_.*|setsid|sysconf|uname|O_NONBLOCK",
+    "os": r"[gs]ete?[ug]id|f?chown|fork|getloadavg|killpg|mkfifo|setsid|sysconf|uname|O_NONBLOCK",
 }
 
 
@@ -35,7 +35,7 @@ def _main() -> int:
     del asyncio.SelectorEventLoop.add_signal_handler
     del tempfile.NamedTemporaryFile  # such a file cannot be opened a second time
     sys.stderr.isatty = lambda: True
-    asyncio.events.new_event_loop = asyncio.SelectorEventLoop
+    asyncio.new_event_loop().close()  # the first loop decides the kind of all others
     sys.platform = "win32"
 
     from sharing_affinity.cli import main
