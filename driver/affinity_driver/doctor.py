@@ -7,7 +7,10 @@ nothing. The cluster's side is checked by ``sharing-affinity doctor``.
 import errno
 import json
 import os
+import shutil
 import socket
+import sys
+import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -70,9 +73,9 @@ def show(findings: Sequence[Finding], output: str) -> int:
         print(json.dumps({"healthy": healthy, "findings": [asdict(f) for f in findings]}, indent=2))
     else:
         for finding in findings:
-            print(f"{finding.verdict:8} {finding.check:18} {finding.found}")
+            _print_row(f"{finding.verdict:8} {finding.check:18} ", finding.found)
             if finding.remedy:
-                print(f"{'':27} -> {finding.remedy}")
+                _print_row(f"{'':27} -> ", finding.remedy)
     return 0 if healthy else 1
 
 
@@ -152,3 +155,11 @@ def _api_server(node: str, api: Callable[[], KubeClient]) -> Finding:
         remedy = "check --node-name, the network and the driver's rights"
         return Finding("API server", WRONG, str(error), remedy)
     return Finding("API server", OK, f"Node {node} can be read")
+
+
+def _print_row(start: str, text: str) -> None:
+    if sys.stdout.isatty():
+        room = max(shutil.get_terminal_size().columns - len(start), 1)
+        lines = textwrap.wrap(text, room, break_long_words=False, break_on_hyphens=False)
+        text = f"\n{' ' * len(start)}".join(lines)
+    print(start + text)

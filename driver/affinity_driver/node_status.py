@@ -4,6 +4,7 @@ It reads the checkpoint and the devices, and names the claims that hold them.
 """
 
 import json
+import shutil
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -80,5 +81,9 @@ def _pairs(values: Mapping[str, str] | None) -> str:
 
 def _table(rows: Sequence[Sequence[str]]) -> None:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    if sys.stdout.isatty() and sum(widths) + 3 * (len(widths) - 1) > shutil.get_terminal_size().columns:
+        for row in rows[1:]:
+            print("\n  ".join(f"{column}: {cell}" for column, cell in zip(rows[0], row, strict=True)))
+        return
     for row in rows:
         print("   ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from harness.commands import Cli
 
+from affinity_driver import doctor, node_status
 from sharing_affinity.cli._printing import formats
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
@@ -45,3 +46,21 @@ def test_columns_without_room_go_below_their_row(
         "eth2",
         "",
     ]
+
+
+def test_the_status_of_a_driver(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "20")
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    node_status._table([("DEVICE", "CLAIM"), ("eth1", "default/a")])
+    assert capsys.readouterr().out == "DEVICE   CLAIM\neth1     default/a\n"
+    node_status._table([("DEVICE", "CLAIM"), ("eth1", "default/web-1")])
+    assert capsys.readouterr().out == "DEVICE: eth1\n  CLAIM: default/web-1\n"
+
+
+def test_the_doctor_of_a_driver(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    doctor.show([doctor.Finding("socket", doctor.WRONG, "word " * 20, "word " * 20)], "table")
+    shown = capsys.readouterr().out
+    assert max(map(len, shown.splitlines())) <= 80
+    assert shown.count("word") == 40
