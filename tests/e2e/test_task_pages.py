@@ -170,6 +170,8 @@ def follow(step, reader, installed):
     def driver(profile, *flags):
         installed.driver(SETTLE, "--program-seconds=1", *flags, profile=profile)
 
+    if isinstance(step, Script) and step.text.startswith("helm upgrade"):
+        return  # the alternative to an overlay
     if isinstance(step, Script) and (overlay := OVERLAY.match(step.text)):
         installed.operators(*STEADY_LEASE, SETTLE, overlay=overlay[1])
     else:
