@@ -8,7 +8,7 @@ import shlex
 import pytest
 from harness.operator import STEADY_LEASE
 from harness.reader import Reader, changes
-from harness.transcripts import Command, Driver, File, Script, steps
+from harness.transcripts import Command, Driver, Script, steps
 
 from e2e.fixtures import CRDS
 from e2e.installation import AsPods
@@ -67,18 +67,18 @@ def installed(two_nodes, namespace, page):
 @pytest.mark.parametrize("page", ["README.md", "docs/tasks/install.md", "docs/tasks/shared-devices.md"])
 def test_every_command_prints_what_the_page_says(two_nodes, installed, namespace, tmp_path, page):
     reader = Reader(two_nodes, namespace, tmp_path)
+
+    def driver(profile, *flags):
+        installed.driver("--fence-settle=1", *flags, profile=profile)
+
     for step in steps_of(page):
         match step:
-            case Driver((profile, *flags)):
-                installed.driver("--fence-settle=1", *flags, profile=profile)
-            case File(name, text):
-                reader.write(name, text)
-            case Script(text) if not any(part in text for part in NOT_RUN):
-                reader.check(text)
+            case Script(text) if any(part in text for part in NOT_RUN):
+                continue
             case Command(argv, expected):
                 script = shlex.join(argv)
                 assert changes(script) or "".join(expected).strip(". "), f"{page} shows no output of {script}"
-                reader.check(script, expected)
+        reader.take(step, driver)
     if page == "README.md":
         for folder in ("driver-nic", "overlays/default"):
             left = two_nodes.kubectl("get", "--ignore-not-found", "-o", "name", "-k", str(MANIFESTS / folder))
