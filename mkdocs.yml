@@ -97,6 +97,7 @@ nav:
           - tasks/platforms.md
           - tasks/drivers.md
           - tasks/cel.md
+          - tasks/change-extractors.md
           - tasks/nvidia.md
           - tasks/network-recipes.md
           - tasks/extended-resources.md
@@ -145,7 +146,11 @@ nav:
           - reference/neighbours.md
           - security.md
       - Drivers:
+          - reference/drivers.md
+          - reference/cel.md
+          - reference/extended-resources.md
           - reference/driver-contract.md
+          - reference/python-library.md
       - Support:
           - reference/kubernetes-versions.md
           - reference/compatibility.md
