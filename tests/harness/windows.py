@@ -9,7 +9,7 @@ MODULES = "colorama fcntl grp pty pwd readline resource syslog termios tty uvloo
 NAMES = {
     "time": r"CLOCK_.*|clock_.*|pthread_.*|tzset",
     "signal": r"SIG(?!ABRT|FPE|ILL|INT|SEGV|TERM|_).*|alarm|pause|pthread_.*|[gs]etitimer",
-    "os": r"[gs]ete?[ug]id|f?chown|fork|getloadavg|killpg|mkfifo|setsid|sysconf|uname|O_NONBLOCK",
+    "os": r"[gs]ete?[ug]id|f?chown|fork|getloadavg|killpg|mkfifo|setsid|sysconf|uname",
 }
 
 
