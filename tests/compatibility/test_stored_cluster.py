@@ -15,7 +15,7 @@ from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 
 FILE = Path(__file__).parent / "stored/0569c6c/cluster.json"
-OBJECTS = json.loads(FILE.read_text())
+OBJECTS = json.loads(FILE.read_text())["items"]
 ADOPTED, SELF_TAINTING = "nic-x467fb6f.sharingaffinity.dev", "nic-xda66789.sharingaffinity.dev"
 NAMESPACE, CLASS = "t-x467fb6f", "nic-x467fb6f.example.com"
 
