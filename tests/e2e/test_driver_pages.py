@@ -30,7 +30,7 @@ def installed(two_nodes, namespace):
 def test_a_driver_is_adopted_changed_and_given_back(two_nodes, installed, namespace, tmp_path):
     reader = Reader(two_nodes, namespace, tmp_path)
     adopt, undo = page("drivers.md").split("\n## Undo\n")
-    reader.follow(adopt, lambda profile: installed.driver(profile=profile))
+    reader.follow(adopt, lambda profile: installed.driver("--fence-settle=1", profile=profile))
     reader.follow(page("change-extractors.md"))
     reader.follow(page("extended-resources.md"))
     reader.follow(undo)

@@ -61,6 +61,9 @@ def test_a_copy_is_installed_with_the_wheel_and_tested_and_simulated(tmp_path):
     _copy_and_activate, *commands = tutorial.commands("Copy the project", "Build the image")
     for command in commands:
         tutorial.run(project, environment, *command)
+    script, shown = steps((ROOT / "docs/tasks/real-hardware.md").read_text())
+    (project / script.name).write_text(script.text)
+    tutorial.run(project, environment, " ".join(shown.argv), shown.expected)
     library = tutorial.run(project, environment, "python -c 'import affinity_driver as a; print(a.__file__)'")
     assert Path(library).resolve().is_relative_to(project)
     deployed = yaml.safe_load((project / "deploy/deviceclass.yaml").read_text())
