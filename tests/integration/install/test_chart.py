@@ -174,6 +174,26 @@ def test_the_manual_exempts_namespaces_as_helm_does(helm, kubectl, home, tmp_pat
     assert kustomized(kubectl, str(tmp_path)) == rendered(helm, r"--set=policies.exemptNamespaces=debug\,lab")
 
 
+def test_the_manual_sets_a_flag_as_helm_does(helm, kubectl, home, tmp_path):
+    page = (ROOT / "docs/reference/installation.md").read_text()
+    (patches,) = re.findall(r'\(flag\)"\n(.*?)```', page, re.DOTALL)
+    overlay = os.path.relpath(ROOT / "manifests/overlays/default", tmp_path)
+    (tmp_path / "kustomization.yaml").write_text(f"resources: [{overlay}]\n{patches}")
+    values = "--set=operator.extraArgs={--kube-api-qps=100}"
+    assert kustomized(kubectl, str(tmp_path)) == rendered(helm, values)
+
+
+def test_the_manual_keeps_the_example_driver_to_one_node(kubectl, home, tmp_path):
+    page = (ROOT / "docs/reference/installation.md").read_text()
+    (text,) = re.findall(r'fpga/kustomization.yaml"\n(.*?)```', page, re.DOTALL)
+    clone = os.path.relpath(ROOT, tmp_path)
+    (tmp_path / "kustomization.yaml").write_text(text.replace("../dra-sharing-affinity", clone))
+    (driver,) = (raw for key, raw in kustomized(kubectl, str(tmp_path)).items() if key[0] == "DaemonSet")
+    pod = driver["spec"]["template"]["spec"]
+    assert pod["nodeSelector"] == {"kubernetes.io/hostname": "node-a"}
+    assert pod["containers"][0]["image"].startswith("registry.example.com/")
+
+
 def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
     full = rendered(helm)
     without = rendered(helm, "--set", "networkPolicy.enabled=false")
