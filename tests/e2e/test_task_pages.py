@@ -147,7 +147,9 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
 @pytest.mark.long
 @pytest.mark.parametrize("page", ["pending", "files", "lock-limits", "preemption", "density"])
 def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, namespace, page):
-    for step in steps((ROOT / f"docs/tasks/{page}.md").read_text()):
+    """The steps before the driver need no cluster, and tests/unit/cli/test_examples.py runs them."""
+    text = (ROOT / f"docs/tasks/{page}.md").read_text()
+    for step in steps(text[text.index("<!-- driver:") :]):
         follow(step, reader, installed)
     assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
 
