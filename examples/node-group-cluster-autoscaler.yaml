@@ -1,5 +1,5 @@
 # Cluster Autoscaler adds nodes for pods that wait for a NIC, and removes a node after its last holder. The template of
-# its node group must have the label and the taint. The operator needs the right to create pause pods: see
+# its node group must have the label and the taint. First turn autoscaling on: see
 # docs/tasks/autoscaling.md.
 #
 #   kubectl apply -f examples/node-group-cluster-autoscaler.yaml

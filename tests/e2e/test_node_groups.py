@@ -2,6 +2,7 @@
 
 import pytest
 from harness.operator import STEADY_LEASE
+from harness.reader import Reader
 from harness.scene import SETTLE, Scene, start_driver
 
 from e2e import product, versions
@@ -35,12 +36,10 @@ def scene(two_nodes, namespace, tmp_path):
         scene.product.operators(*STEADY_LEASE, SETTLE)
         start_driver(scene)
         two_nodes.kubectl("label", "node", scene.node.name, f"{POOL}=nics")
-        two_nodes.kubectl("apply", "--server-side", "-k", COMPONENT)
-        two_nodes.kubectl("apply", "-f", EXAMPLE)
         yield scene
     finally:
         # Pods first, while the driver can still unprepare their claims.
-        two_nodes.kubectl("-n", namespace, "delete", "pods", "--all", timeout=120)
+        two_nodes.kubectl("-n", namespace, "delete", "deployments,pods", "--all", timeout=120)
         wait_for("the claims are gone", lambda: not scene.claims())
         two_nodes.kubectl("delete", "--ignore-not-found", "-f", EXAMPLE)
         two_nodes.kubectl("delete", "--ignore-not-found", "-k", COMPONENT, timeout=120)
@@ -48,17 +47,20 @@ def scene(two_nodes, namespace, tmp_path):
         scene.product.stop()
 
 
-def test_a_keep_pod_runs_beside_the_holders_and_an_ask_pod_waits(scene):
+def test_a_keep_pod_runs_beside_the_holders_and_an_ask_pod_waits(scene, two_nodes, namespace, tmp_path):
+    reader = Reader(two_nodes, namespace, tmp_path)
+    growth, shrinking = (product.ROOT / "docs/tasks/autoscaling.md").read_text().split("## Scale down")
+
     def phases():
         pods = scene.get(f"/api/v1/namespaces/{placeholders.NAMESPACE}/pods")["items"]
         return {pod["metadata"]["name"]: pod["status"]["phase"] for pod in pods}
 
-    for subnet in "abc":
-        scene.pod(subnet, subnet, nodeSelector={POOL: "nics"})
+    reader.follow(growth)
 
     expected = {f"nics-keep-{scene.node.name}": "Running", "nics-ask-0": "Pending"}
     wait_for("the keep pod runs, and one node is asked for", lambda: phases() == expected)
 
-    scene.delete(*"abc")
-
+    scale_down, undo = shrinking.split("## Undo")
+    reader.follow(scale_down)
     wait_for("no placeholder is left", lambda: not phases())
+    reader.follow(undo)

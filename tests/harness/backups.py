@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
 from e2e import build, state, versions
 from e2e.cluster import Cluster
+from e2e.product import ROOT
 
 #: This makes clients notice that their state is outdated.
-BUMPED = ("--bump-revision", "1000000000", "--mark-compacted")
+BUMPED = tuple(re.findall(r"--data-dir DIR \\\n(.+)", (ROOT / "docs/tasks/backup.md").read_text())[0].split())
 
 
 class Etcd:

@@ -9,6 +9,7 @@ from harness.health import doctor
 from harness.kueue import QUEUE, Batch, Kueue, manual
 from harness.kueue_objects import API, topology
 from harness.operator import MERGE, STEADY_LEASE, command
+from harness.reader import Reader
 
 from e2e import backends, demo, local, product
 from e2e.cluster import wait_for
@@ -103,6 +104,11 @@ def hold(batch, **more):
     """Lock the NIC of node-a to subnet a."""
     batch.job("holder", "a", stays=True, **ON_A, **more)
     batch.running("holder")
+
+
+def test_the_commands_of_the_page(cluster, kueue, operator, tmp_path):
+    Reader(cluster, "default", tmp_path).follow((product.ROOT / "docs/tasks/kueue.md").read_text())
+    wait_for("the NIC is clean again", lambda: not cluster.kubectl("get", "resourceclaims", "-o", "name"))
 
 
 def test_jobs_with_claims_are_admitted_run_and_finish(batch):

@@ -7,16 +7,19 @@ from __future__ import annotations
 
 import json
 import re
-import textwrap
+import shlex
 
 import pytest
 from harness.admission import PARAMETER, may_allocate
 from harness.adopted import DRIVERS, RULES, conditions, contend, is_ready, rule
 from harness.operator import MERGE, RECORD, ROOT, SUBNET, Site, command, eventually, install, running
+from harness.reader import Reader
 from harness.shell import shell
+from harness.transcripts import steps
 
 from e2e.api import ApiClient
 from e2e.errors import ApiError
+from e2e.product import NIC_DRIVER
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 WARNING = "kube-scheduler puts waiting pods on devices with other settings"
@@ -71,7 +74,7 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
     assert rule(site)["spec"] == before["spec"]
 
     (renew,) = re.findall(
-        r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/tasks/drivers.md").read_text()
+        r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/reference/drivers.md").read_text()
     )
     shell(site.cluster, renew.replace("DRIVER", site.driver))
     assert rule(site)["spec"]["taint"]["timeAdded"] > before["spec"]["taint"]["timeAdded"]
@@ -82,7 +85,7 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
 def test_the_override_opens_the_rule_once(operator, site):
     contend(site)
     (override,) = re.findall(
-        r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/tasks/drivers.md").read_text()
+        r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/reference/drivers.md").read_text()
     )
     shell(site.cluster, override.replace("DRIVER", site.driver))
     patch(site, {"spec": {"taint": {"effect": "None"}}})
@@ -161,19 +164,21 @@ def test_cleanup_passes_the_policy_and_leaves_no_ready_condition(own_control_pla
         site.cluster.request("GET", PARAMETER)
 
 
-def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
+def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane, tmp_path):
     site = Site(own_control_plane, "default")
-    blocks = re.findall(r"```sh\n(.*?) *```", (ROOT / "docs/tasks/uninstall.md").read_text(), re.DOTALL)
-    close, turn_off, _helm, _cleanup, definitions, reopen, _driver = map(textwrap.dedent, blocks)
+    page = (ROOT / "docs/tasks/uninstall.md").read_text().replace(NIC_DRIVER, site.driver)
+    _, close, turn_off, _helm, _cleanup, definitions, reopen = page.split("\n## ")[2].split("\n### ")
+    (turn_off,), (definitions,) = steps(turn_off), steps(definitions)
+    reader = Reader(site.cluster, "default", tmp_path)
     with running(install(site.cluster), *FLAGS):
         contend(site)
-        shell(site.cluster, close, DRIVER=site.driver)
-        assert WARNING in shell(site.cluster, turn_off, DRIVER=site.driver)
+        reader.follow(close)
+        assert WARNING in shell(site.cluster, shlex.join(turn_off.argv))
         eventually("the rule to go", lambda: rule(site) is None)
     shell(site.cluster, "kubectl apply --server-side -k manifests/operator")
     for step in (
         "kubectl delete deployment -n sharing-affinity-system sharing-affinity-operator",
-        definitions,
+        definitions.text,
     ):
         assert WARNING in shell(site.cluster, f"{step.strip()} --dry-run=server")
     shell(site.cluster, "kubectl delete --wait=false -k manifests/overlays/local")
@@ -182,7 +187,7 @@ def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane):
     tried = eventually("kube-scheduler to try", lambda: site.condition_of("late", "PodScheduled"))
     assert (tried["status"], site.allocation("waiter")) == ("False", None)
     # The control: without the first step, this is what kube-scheduler does.
-    shell(site.cluster, reopen, DRIVER=site.driver)
+    reader.follow(reopen)
     site.until_bound("waiter")
     assert site.allocation("waiter") == site.allocation("holder")
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from harness import quotas
 from harness.operator import ACCOUNT, command, running
+from harness.reader import Reader
 from harness.shell import shell
 
 from e2e import controlplane, local
@@ -116,6 +117,11 @@ def test_preflight_tries_the_pods(
     (finding,) = (one for one in json.loads(done.stdout)["findings"] if one["check"] == "pods")
     assert (finding["verdict"], done.returncode) == (verdict, int(verdict == "wrong"))
     assert found in finding["found"]
+
+
+@pytest.mark.long
+def test_the_page_finds_the_missing_quota(cluster: Cluster, tmp_path: Path) -> None:
+    Reader(cluster, "default", tmp_path).follow((ROOT / "docs/tasks/platforms.md").read_text())
 
 
 def test_both_drivers_get_pods_and_removing_one_keeps_the_other(installed: Cluster) -> None:

@@ -1,0 +1,108 @@
+"""The task pages for administrators, on real nodes and an installation by Helm."""
+
+import os
+
+import pytest
+from harness.reader import Reader
+from harness.transcripts import File, steps
+
+from e2e import backends
+from e2e.cluster import wait_for
+from e2e.images import archives
+from e2e.installation import AsPods
+from e2e.options import Options
+from e2e.product import NAMESPACE, ROOT
+
+pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
+
+SETTLE = "--fence-settle=1"
+
+
+def page(name):
+    return (ROOT / f"docs/tasks/{name}.md").read_text()
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    """One page removes the custom resources, so the cluster is this module's own."""
+    made = backends.up("local", Options(name=f"pytest-admin-{os.getpid()}", nodes=1))
+    try:
+        made.load(archives.test_archive())
+        yield made
+    finally:
+        print(f"logs: {made.save_logs()}")
+        made.down()
+
+
+@pytest.fixture(scope="module")
+def driver(cluster):
+    pods = AsPods(cluster, cluster.node("node-a"))
+    return lambda profile, *flags: pods.driver(SETTLE, *flags, profile=profile)
+
+
+@pytest.fixture
+def reader(cluster, driver, tmp_path):
+    made = Reader(cluster, "default", tmp_path)
+    flags = f"{SETTLE},--cool-down=2"
+    made.check(
+        f"helm upgrade --install sharing-affinity charts/sharing-affinity -n {NAMESPACE} --create-namespace "
+        f"--take-ownership --force-conflicts --wait --set 'operator.extraArgs={{{flags}}}'"
+    )
+    yield made
+    cluster.kubectl("delete", "deployments", "--all")
+    wait_for("the claims are gone", lambda: not cluster.kubectl("get", "resourceclaims", "-o", "name"))
+
+
+@pytest.fixture
+def adopted(cluster, reader, driver):
+    driver("nic", "--no-affinity")
+    (file,) = (step for step in steps(page("backup")) if isinstance(step, File))
+    cluster.kubectl("apply", "-f", "-", stdin=file.text)
+    cluster.kubectl("wait", "--for=condition=Ready", "--timeout=2m", "sad", "--all", timeout=130)
+    yield
+    cluster.kubectl("delete", "sad", "--all", check=False)  # the kind may be gone
+
+
+def prometheus_kind(kind):
+    """Define a kind of the Prometheus operator. tests/e2e/test_dashboard.py has a real Prometheus."""
+    group, plural = "monitoring.coreos.com", f"{kind.lower()}s"
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{group}"},
+        "spec": {
+            "group": group,
+            "scope": "Namespaced",
+            "names": {"kind": kind, "plural": plural},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+        },
+    }
+
+
+@pytest.mark.parametrize("name", ["drain", "capacity", "monitoring"])
+def test_a_page_prints_what_it_says_and_undoes_it(cluster, reader, driver, name):
+    cluster.apply(*map(prometheus_kind, ("ServiceMonitor", "PrometheusRule")))
+    reader.follow(page(name), driver)
+    kinds = "deployments,poddisruptionbudgets,resourceclaimtemplates,devicetaintrules"
+    assert cluster.kubectl("get", kinds, "-o", "name") == ""
+
+
+def test_a_lost_adoption_is_restored(cluster, reader, driver, adopted):
+    backup, restore = page("backup").split("## Restore objects")
+    reader.follow(backup, driver)
+    cluster.kubectl("delete", "sad", "--all")
+    wait_for("the rule is gone", lambda: not cluster.kubectl("get", "devicetaintrules", "-o", "name"))
+    reader.follow(restore)
+    assert "sharing-affinity-nic" in cluster.kubectl("get", "devicetaintrules", "-o", "name")
+
+
+def test_a_driver_and_then_the_operator_are_removed(cluster, reader, driver, adopted):
+    of_operator, of_driver = page("uninstall").split("## Remove a driver")
+    reader.follow(of_driver, driver)
+    reader.check("sharing-affinity doctor")
+    reader.follow(of_operator, driver)
+    left = cluster.kubectl("get", "crds,devicetaintrules,deviceclasses", "-o", "name").split()
+    assert [name for name in left if "sharing" in name] == [
+        "deviceclass.resource.k8s.io/shared-nic.sharingaffinity.dev"
+    ]
