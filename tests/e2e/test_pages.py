@@ -21,10 +21,7 @@ README_SECTIONS = ("Install", "Share a device", "Remove everything")
 NOT_RUN = (
     "docker build",  # the nodes have the images
     "pipx install",  # test_packaging.py installs the command line
-    "make release",  # test_release.py
-    "dist/release",
     "kubectl kustomize manifests/overlays/default",  # test_platforms.py; here README installs with Helm
-    "sharing-affinity run",  # test_health.py
 )
 
 
