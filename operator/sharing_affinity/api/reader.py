@@ -26,7 +26,7 @@ _WORTH_IT: Final = 4096
 _SHORT: Final = 320
 """Maximum length of a shared string. Every name and label is shorter."""
 _STRINGS: Final = 8
-"""Shared strings for each part."""
+"""About how many different strings an object adds to the cache of `shared`."""
 _NOTHING: Mapping[str, Any] = {}
 _CACHES: Final[list[Any]] = []
 
@@ -230,7 +230,7 @@ def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None
 
 
 def forget_parts(objects: int) -> None:
-    """Empty each cache of `once` and `shared` that has more parts than ``objects`` would fill it with."""
+    """Empty each cache of `once` and `shared` that holds more than this number of objects needs."""
     for cache in _CACHES:
         if cache.cache_info().currsize > objects:
             cache.cache_clear()

@@ -45,7 +45,7 @@ async def collect_garbage(pods: Callable[[], int]) -> None:
 
 
 def _return_free_pages() -> None:
-    """glibc keeps free pages that lie between used ones, until it is asked. Others lack the call."""
+    """Ask glibc to return free pages, which it otherwise keeps. Do nothing with another C library."""
     with suppress(ImportError, AttributeError):
         import_module("ctypes").pythonapi.malloc_trim(0)
 

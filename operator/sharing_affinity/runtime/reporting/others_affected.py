@@ -141,7 +141,7 @@ class OthersAffected:
             return self._now() - rested < until and self._leading()
 
         def cost() -> float:
-            # Both overstate it: one by waits for the API server, the other by the work of other threads.
+            # Elapsed time includes waits for the API server, and CPU time includes other threads.
             return min(self._now() - rested - started, time.process_time() - cpu)
 
         try:
