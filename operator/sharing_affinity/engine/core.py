@@ -148,6 +148,8 @@ class Engine:
 
         Placements are assumed at once, so that the next decision takes them into account.
         """
+        if self._state.device_index.busy:
+            self._note(Changes(self._state.device_index.nearly_done()))
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:
             decided += self._cycle.take(turn, now, new_uuid, self.decide)

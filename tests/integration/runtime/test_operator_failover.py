@@ -128,6 +128,7 @@ def test_a_leader_killed_in_the_middle_of_a_write(
     site.publish(node, ["eth1"], slots=1)
     through = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
     with running(through, *FAST, *QUICK_LEASE) as first:
+        rule.path = f"/namespaces/{site.namespace}{rule.path}"  # other tests may have left claims
         proxy.add(rule)
         site.run("a", "a")
         eventually("the write", lambda: rule.hits == 1)

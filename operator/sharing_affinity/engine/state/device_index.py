@@ -109,6 +109,7 @@ class DeviceIndex:
         self._room = room
         self._queue: Turns[str, Signature] = Turns(room // 8)
         self._working: dict[Signature, Iterator[int]] = {}
+        self._advanced: dict[Signature, None] = {}
         self._spent = 0
         self.offers = OfferCache()
 
@@ -245,13 +246,23 @@ class DeviceIndex:
         self._spent += cost or 0
         if cost is None:
             del self._working[key]
+            self._advanced.pop(key, None)
             self._queue.done(turn_over=False)
             return frozenset({indexed(key)})
+        self._advanced[key] = None
         if self._spent > _TURN:
             # An expensive signature also waits for others of its namespace.
             self._spent = 0
             self._queue.requeue()
         return frozenset()
+
+    def nearly_done(self) -> Hints:
+        """The hints for signatures that a decision can use already, though :meth:`work` has steps left.
+
+        Without them, a new pod would use such a signature before the older pods that wait for it.
+        """
+        advanced, self._advanced = self._advanced, {}
+        return frozenset(indexed(key) for key in advanced if self._is_current(key))
 
     def _steps(self, key: Signature) -> Iterator[int]:
         """Bring a signature up to date step by step. Yields the cost of each step.
