@@ -104,13 +104,19 @@ def _value(value: Any) -> str:
     return shorten(json.dumps(value, ensure_ascii=False), _VALUE)
 
 
+def _demands(expression: str) -> list[tuple[str, str, str]]:
+    """The comparisons of a field with a text, unless the last branch reads a value for all other texts."""
+    if re.search(r"\s:\s[^:]*\b(?:parameters|object)\b[^:]*$", expression):
+        return []
+    return re.findall(r"""\b(?:parameters|object)\.\??(\w+)\s*==\s*(["'])(.*?)\2""", expression)
+
+
 def _mistakes(fields: Mapping[str, Any], extractors: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     """Why a config gives no value, as far as the text of the extractors tells: a value that they do not
     expect, or an empty one."""
-    expressions = " ".join(extractor["expression"] for extractor in extractors)
     read = {field.path for extractor in extractors for field in fields_of(extractor["expression"])}
     expected: dict[str, set[str]] = {}
-    comparisons = re.findall(r"""\b(?:parameters|object)\.\??(\w+)\s*==\s*(["'])(.*?)\2""", expressions)
+    comparisons = [found for extractor in extractors for found in _demands(extractor["expression"])]
     kinds = [("kind", "", extractor["kind"]) for extractor in extractors if "kind" in extractor]
     for name, _, value in comparisons + kinds:
         expected.setdefault(name, set()).add(value)
