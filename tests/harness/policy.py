@@ -153,7 +153,7 @@ def reason_of(report: pytest.TestReport) -> str:
 
 def mark(item: pytest.Item) -> None:
     """Add the markers that follow from the test's folder and fixtures."""
-    folders = item.path.parts
+    folders = Path(item.nodeid.partition("::")[0]).parts
     for name in FOLDERS:
         if name in folders and "tests" in folders and folders.index(name) > folders.index("tests"):
             item.add_marker(name)
