@@ -44,7 +44,10 @@ hypothesis.settings.load_profile("ci" if os.environ.get("CI") else "desk")
 def _log_apart() -> None:
     """By default structlog prints to ``sys.stdout``, where a thread's line would spoil a command's output."""
     structlog.reset_defaults()
-    structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.__stderr__))
+    # The default formatter prints all local variables, and a whole engine takes seconds.
+    renderer = structlog.dev.ConsoleRenderer(exception_formatter=structlog.dev.plain_traceback)
+    processors = [*structlog.get_config()["processors"][:-1], renderer]
+    structlog.configure(processors, logger_factory=structlog.PrintLoggerFactory(sys.__stderr__))
 
 
 _log_apart()
