@@ -518,7 +518,7 @@ class Cause(Enum):
     )
     DEVICE_TAINT = (
         "device has untolerated taint {taint}",
-        "tolerate it in the claim, or remove it",
+        "tolerate it in the claim, or remove it; `sharing-affinity uncordon` removes a cordon",
         Actor.ADMINISTRATOR,
     )
     NO_CAPACITY = (

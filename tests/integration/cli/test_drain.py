@@ -11,6 +11,7 @@ from contextlib import contextmanager
 
 import pytest
 from harness import apps
+from harness.health import doctor
 from harness.nic import allocate
 from harness.operator import FINALIZER, MERGE, SUBNET, Site, command, eventually
 
@@ -395,5 +396,6 @@ def test_cordon_leaves_the_holders(rack):
     assert cordon() == (0, "cordoned")
     assert cordon() == (0, "already cordoned")
     assert (rack.cordons(), rack.in_use()) == ([CORDON], ["eth1"])
+    assert rack.eth1 in doctor(rack.cluster.kubeconfig)["unknown"]["cordons"]
     assert rack.uncordon().returncode == 0
     assert rack.cordons() == []

@@ -54,6 +54,7 @@ async def check(
     if driver and account:
         findings.append(await _rights(client, driver, account))
     findings += await seen("drivers", drivers.drivers(client, driver, options))
+    findings += await seen("cordons", _cordons(client, driver))
     findings += await seen(extended_resources.CHECK, extended_resources.check(client))
     findings += await extended_resources.lost_labels(client)
     findings += await autoscaling.check(client, driver, options)
@@ -97,7 +98,8 @@ async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
             absent = error.status == 404
             remedy = "install the custom resource definitions" if absent else "see the message"
             verdict = UNKNOWN if error.status == 403 else WRONG
-            yield Finding("fields", verdict, f"{kind.kind} cannot be created: {error}", remedy)
+            why = "the cluster does not know this kind" if absent else error
+            yield Finding("fields", verdict, f"{kind.kind} cannot be created: {why}", remedy)
             continue
         kept = (stored["spec"].get("devices") or [device])[0]
         dropped = [gate for field, gate in GATES.items() if field not in kept]
@@ -106,6 +108,15 @@ async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
             yield Finding("fields", WRONG, found, f"enable feature gate {', '.join(dropped)}")
         else:
             yield Finding("fields", OK, f"the API server stores all fields of a {kind.kind}")
+
+
+async def _cordons(client: Client, driver: str | None) -> AsyncIterator[Finding]:
+    """A cordon outlasts its drain, and is easily forgotten."""
+    from sharing_affinity.runtime.leftovers import cordoned_devices
+
+    if found := [str(one) for one in await cordoned_devices(client) if driver in (None, one.driver)]:
+        remedy = "when the maintenance is over, run `sharing-affinity uncordon device POOL/DEVICE`"
+        yield Finding("cordons", WARNING, f"cordoned devices get no new pods: {some(found)}", remedy)
 
 
 def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, str]]:
