@@ -164,7 +164,8 @@ def _notes(version: str, registry: str, references: Mapping[str, str], target: P
         (text for title, text in sections.items() if version in title), sections.get("Unreleased", "")
     )
     lines = [
-        found.strip(),
+        # The page of a release is outside of the repository's tree.
+        re.sub(r"\]\((?!https?:)", f"]({_home(registry)}/blob/v{version}/", found.strip()),
         "",
         "## Install",
         "```",
