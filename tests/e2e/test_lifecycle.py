@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import functools
 import itertools
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -16,14 +15,13 @@ from harness.background import Background
 from harness.health import doctor
 from harness.history import History, subnet_of
 from harness.operator import SUBNET, answer
+from harness.own_nodes import own_nodes
 from harness.pods import Pods
 
 from e2e import backends, product, revisions
 from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
-from e2e.images import archives
 from e2e.installation import OPERATOR, AsPods
-from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, NAMESPACE
 from sharing_affinity import __version__
 
@@ -78,13 +76,8 @@ def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
 @pytest.fixture
 def own_cluster() -> Iterator[Cluster]:
     """Before Kubernetes 1.38, an API server can finish the upgrade only once: see docs/tasks/upgrade.md."""
-    made = backends.up(backends.of_tests(), Options(name=f"pytest-life-{os.getpid()}", nodes=1))
-    try:
-        made.load(archives.test_archive())
+    with own_nodes(backends.of_tests(), "life") as made:
         yield made
-    finally:
-        print(f"logs: {made.save_logs()}")
-        made.down()
 
 
 def test_upgrade_from_the_last_release_then_uninstall(

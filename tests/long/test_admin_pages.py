@@ -1,16 +1,12 @@
 """The task pages for administrators, on real nodes and an installation by Helm."""
 
-import os
-
 import pytest
+from harness.own_nodes import own_nodes
 from harness.reader import Reader
 from harness.transcripts import File, steps
 
-from e2e import backends
 from e2e.cluster import wait_for
-from e2e.images import archives
 from e2e.installation import AsPods
-from e2e.options import Options
 from e2e.product import NAMESPACE, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
@@ -25,13 +21,8 @@ def page(name):
 @pytest.fixture(scope="module")
 def cluster():
     """One page removes the custom resources, so the cluster is this module's own."""
-    made = backends.up("local", Options(name=f"pytest-admin-{os.getpid()}", nodes=1))
-    try:
-        made.load(archives.test_archive())
+    with own_nodes("local", "admin") as made:
         yield made
-    finally:
-        print(f"logs: {made.save_logs()}")
-        made.down()
 
 
 @pytest.fixture(scope="module")

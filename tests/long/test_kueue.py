@@ -1,7 +1,6 @@
 """docs/tasks/kueue.md with the real Kueue, real kubelets, and one mock NIC on each of two nodes."""
 
 import json
-import os
 
 import pytest
 from harness import extended, placeholders
@@ -9,12 +8,11 @@ from harness.health import doctor
 from harness.kueue import QUEUE, Batch, Kueue, manual
 from harness.kueue_objects import API, topology
 from harness.operator import MERGE, STEADY_LEASE, command
+from harness.own_nodes import own_nodes
 from harness.reader import Reader
 
-from e2e import backends, demo, local, product
+from e2e import demo, local, product
 from e2e.cluster import wait_for
-from e2e.images import archives
-from e2e.options import Options
 from e2e.product import Product
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
 
@@ -30,19 +28,13 @@ ONE_QUOTA = {"deviceClassMappings": [{"name": "nic", "deviceClassNames": ["nic-a
 @pytest.fixture(scope="module")
 def cluster():
     """Kueue's webhooks see every pod, so the cluster is this module's own."""
-    made = backends.up("local", Options(name=f"pytest-kueue-{os.getpid()}", nodes=2))
-    try:
-        made.load(archives.test_archive())
-        with Product(made) as drivers:
-            drivers.install("overlays/local", "components/extended-resources", "driver-nic")
-            product.allow_evictions(made)
-            placeholders.allow(made)
-            for node in made.nodes():
-                drivers.driver(node, "--devices=1", "--fence-settle=1")
-            yield made
-    finally:
-        print(f"logs: {made.save_logs()}")
-        made.down()
+    with own_nodes("local", "kueue", nodes=2) as made, Product(made) as drivers:
+        drivers.install("overlays/local", "components/extended-resources", "driver-nic")
+        product.allow_evictions(made)
+        placeholders.allow(made)
+        for node in made.nodes():
+            drivers.driver(node, "--devices=1", "--fence-settle=1")
+        yield made
 
 
 @pytest.fixture(scope="module")

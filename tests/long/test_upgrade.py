@@ -1,16 +1,15 @@
 """Upgrade each release and roll it back by the steps of docs/tasks/upgrade.md, while pods use the devices."""
 
 import functools
-import os
 
 import pytest
 from compatibility import manual
+from harness.own_nodes import own_nodes
 from harness.pods import Pods
 
 from e2e import backends, helm, product, revisions
 from e2e.cluster import wait_for
 from e2e.images import archives
-from e2e.options import Options
 
 REGISTRY = "localhost/upgraded"
 INSTALL = """
@@ -22,13 +21,8 @@ helm install sharing-affinity charts/sharing-affinity --namespace sharing-affini
 @pytest.fixture
 def cluster():
     """A cluster without the definitions, which the old chart has to install."""
-    made = backends.up(backends.of_tests(), Options(name=f"pytest-helm-{os.getpid()}", nodes=1))
-    try:
-        made.load(archives.test_archive())
+    with own_nodes(backends.of_tests(), "helm") as made:
         yield made
-    finally:
-        print(f"logs: {made.save_logs()}")
-        made.down()
 
 
 @pytest.mark.parametrize(
