@@ -69,10 +69,10 @@ def _started(request: pytest.FixtureRequest, options: Options, backend: str = "l
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Cluster tests run side by side, except the long ones."""
+    """Cluster tests save CPU time, except those that measure."""
     markers = {marker.name for marker in item.iter_markers()}
-    side_by_side = "long" not in markers and markers & {"differential", "integration", "e2e", "faults"}
-    os.environ[thrift.VARIABLE] = "1" if side_by_side else "0"
+    thrifty = "measures" not in markers and markers & {"differential", "integration", "e2e", "faults"}
+    os.environ[thrift.VARIABLE] = "1" if thrifty else "0"
 
 
 @pytest.hookimpl(wrapper=True)

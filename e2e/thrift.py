@@ -1,6 +1,6 @@
 """Settings that save CPU time when tests share the cores. They would distort a measurement.
 
-`e2e.fixtures` turns them on for all cluster tests except the long ones.
+`e2e.fixtures` turns them on for all cluster tests except those with the marker `measures`.
 """
 
 import os

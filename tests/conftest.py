@@ -38,6 +38,8 @@ for _name in ("NO_PROXY", "no_proxy"):
 _patient = hypothesis.settings(deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
 hypothesis.settings.register_profile("desk", _patient)
 hypothesis.settings.register_profile("ci", _patient, derandomize=True, print_blob=True)
+_unshrunk = (hypothesis.Phase.explicit, hypothesis.Phase.generate)
+hypothesis.settings.register_profile("first-failure", _patient, derandomize=True, phases=_unshrunk)
 hypothesis.settings.load_profile("ci" if os.environ.get("CI") else "desk")
 
 

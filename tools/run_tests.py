@@ -27,7 +27,7 @@ LONG = ("long", NEWEST)
 #: One for each stage with a cluster. These tests mostly wait, so two cores are enough.
 CLUSTER_WORKERS = 3
 #: Seconds for one test, and for a whole command. A long test may take as long as a command.
-TEST_TIMEOUT, COMMAND_TIMEOUT = 900, 4 * 3600
+TEST_TIMEOUT, COMMAND_TIMEOUT = 900, 8 * 3600
 LINT = {
     "ruff check": ["-m", "ruff", "check", "--quiet", "."],
     "ruff format": ["-m", "ruff", "format", "--check", "--quiet", "."],

@@ -33,7 +33,7 @@ def test_edit_applies_once_and_its_tests_exist(mutant: dict[str, Any]) -> None:
 @pytest.mark.long
 @parametrized
 def test_mutant_is_caught(mutant: dict[str, Any], tmp_path: Path) -> None:
-    shutil.copytree(ROOT / "operator", tmp_path / "operator", ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copytree(ROOT / "operator", tmp_path / "operator")
     target = tmp_path / "operator" / "sharing_affinity" / mutant["file"]
     target.write_text(target.read_text().replace(mutant["old"], mutant["new"]))
     # Ahead of the installed packages on the path. Examples that once failed must not be found again.
@@ -47,6 +47,7 @@ def test_mutant_is_caught(mutant: dict[str, Any], tmp_path: Path) -> None:
             "-q",
             "-x",
             "--no-header",
+            "--hypothesis-profile=first-failure",
             "-p",
             "no:cacheprovider",
             *mutant["tests"],

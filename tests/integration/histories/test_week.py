@@ -59,6 +59,7 @@ def test_a_short_week(seed: int) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.measures
 @pytest.mark.parametrize(
     ("seed", "size", "scheduler_qps"),
     [(0, CALM, 1000), (0, CALM, 50), (1, LONG, 1000)],
