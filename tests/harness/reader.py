@@ -92,7 +92,9 @@ class Reader:
             case Driver(arguments):
                 driver(*arguments)
             case File(name, text) if name.startswith("examples/"):
-                assert (ROOT / name).read_text().endswith(text)
+                whole = (ROOT / name).read_text()
+                assert whole.endswith(text)
+                assert all(line.startswith(("#", "---")) for line in whole.removesuffix(text).splitlines())
             case File(name, text):
                 self.write(name, text)
             case Script(text):
