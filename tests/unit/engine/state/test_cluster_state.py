@@ -107,6 +107,11 @@ def test_requests_of_one_claim_add_up() -> None:
     assert w.place("three", "A", requests=[o.request(f"r{i}") for i in range(3)]) == ["eth1"] * 3
 
 
+def test_requests_of_one_claim_continue_on_the_next_device():
+    w = nics(devices=[o.device("eth1", "3"), o.device("eth2", "3")])
+    assert w.place("four", "A", requests=[o.request(f"r{i}") for i in range(4)]) == ["eth1"] * 3 + ["eth2"]
+
+
 def assumed(w: World, name: str, subnet: str) -> str:
     return w.assume(name, subnet).writes[0].uid
 
