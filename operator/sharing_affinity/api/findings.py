@@ -130,8 +130,8 @@ class Cause(Enum):
     )
     UNANSWERED = (
         "the operator has reported nothing about the pod",
-        "wait a minute, and check the claim's DeviceClass and selectors; if its devices have sharing "
-        "affinity, ask an administrator to run `sharing-affinity doctor`",
+        "check the claim's deviceClassName and selectors; if they are right, wait a minute, and then "
+        "ask an administrator to run `sharing-affinity doctor`",
         Actor.OWNER,
     )
     ALLOCATED = (

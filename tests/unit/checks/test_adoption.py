@@ -64,6 +64,7 @@ TWO_CONFIGS = {"configs": [o.config(o.nic("A")), o.config(o.nic("B"))]}
     ("claim", "remedy", "cured_by"),
     [
         ({"subnet": None}, "give the extractor a default", WITH_DEFAULT),
+        ({"configs": [o.config({"kind": "Other"})]}, "correct the extractor's apiGroup, kind", WITH_DEFAULT),
         (TWO_CONFIGS, "set configPrecedence: Last", (o.affinity_driver([SUBNET], configPrecedence="Last"),)),
         (ALIGNED, f"create a SharingAffinityDriver named {GPU} with an empty list", WITH_GPU),
         ({"requests": ALIGNED["requests"]}, "split it into two claims", WITH_GPU),
@@ -74,7 +75,7 @@ TWO_CONFIGS = {"configs": [o.config(o.nic("A")), o.config(o.nic("B"))]}
             WITH_DEFAULT,
         ),
     ],
-    ids=["no config", "two configs", "aligned", "two drivers", "first choice", "lost second choice"],
+    ids=["no config", "kind", "two configs", "aligned", "two drivers", "first choice", "lost second choice"],
 )
 @pytest.mark.parametrize("subject", ["pod", "claim", "template"])
 def test_a_workload_is_listed_until_its_remedy_is_applied(subject, claim, remedy, cured_by):

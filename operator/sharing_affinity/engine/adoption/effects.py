@@ -57,7 +57,10 @@ NO_ROOM: Final = Obstacle(
     "add matching devices first, or let the class select more devices",
 )
 _REMEDIES: Final = {
-    Cause.NO_KEYS: "give the extractor a default, or set the key in a config for the driver",
+    Cause.NO_KEYS: (
+        "if the claim has the setting, correct the extractor's apiGroup, kind or field; "
+        "otherwise give the extractor a default, or set the key in a config for the driver"
+    ),
     Cause.CONFLICTING_VALUES: (
         "set configPrecedence: Last if the driver takes the last config, or keep one value"
     ),
