@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from sharing_affinity.api import Extractor, Quantity, names, quantity
+from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
@@ -48,12 +49,14 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
     listed = {d.name: d.device.capacity for d in pool.listed} if pool is not None else {}
     here = [*listed, *unpublished(state.ledger, pool_id, pool)]
     incomplete = "its pool is not complete; what it holds stays held" if pool and not pool.complete else ""
+    cordoned = {d.name for d in (pool.listed if pool else ()) for t in d.taints if t.key == CORDON.key}
     rows = tuple(
         _device(
             state,
             (*pool_id, name),
             incomplete or ("" if name in listed else WITHDRAWN),
             {c: v.value for c, v in listed.get(name, {}).items()},
+            name in cordoned,
         )
         for name in here
     )
@@ -76,7 +79,11 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
 
 
 def _device(
-    cluster: ClusterState, device: tuple[str, str, str], unknown: str, totals: dict[str, Quantity]
+    cluster: ClusterState,
+    device: tuple[str, str, str],
+    unknown: str,
+    totals: dict[str, Quantity],
+    cordoned: bool,
 ) -> DeviceLock:
     """``unknown`` says why holders do not tell the state of the device."""
     occupancy = cluster.ledger.occupancy(device)
@@ -85,6 +92,8 @@ def _device(
         state, reason = DeviceState.UNKNOWN, unknown
     elif occupancy.spans_namespaces:
         reason = "claims of several namespaces hold it; it takes no new claim until one namespace is left"
+    elif cordoned and not reason:
+        reason = "cordoned"
     rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None
 
     def is_rightful(hold: Hold) -> bool:

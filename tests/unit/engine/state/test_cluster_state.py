@@ -8,6 +8,7 @@ import pytest
 from harness import objects as o
 from harness.worlds import World, devices, nics
 
+from sharing_affinity.api.cordons import DeviceName, cordon_of
 from sharing_affinity.engine import Applied, DeviceState, Gone, Placed
 
 JSON = dict[str, Any]
@@ -110,6 +111,15 @@ def test_requests_of_one_claim_add_up() -> None:
 def test_requests_of_one_claim_continue_on_the_next_device():
     w = nics(devices=[o.device("eth1", "3"), o.device("eth2", "3")])
     assert w.place("four", "A", requests=[o.request(f"r{i}") for i in range(4)]) == ["eth1"] * 3 + ["eth2"]
+
+
+def test_the_lock_table_follows_a_cordon():
+    w, rule = nics(), cordon_of(DeviceName(o.DRIVER, "node-a", "eth1"), "resource.k8s.io/v1")
+    rule["metadata"]["uid"] = "rule"
+    assert w.show(rule).pools == {(o.DRIVER, "node-a")}
+    assert (w.lock("eth1").reason, w.lock("eth2").reason) == ("cordoned", "")
+    w.gone("DeviceTaintRule", rule["metadata"]["name"])
+    assert w.lock("eth1").reason == ""
 
 
 def assumed(w: World, name: str, subnet: str) -> str:
