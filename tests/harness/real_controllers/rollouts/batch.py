@@ -11,12 +11,12 @@ from harness.real_controllers.rollouts.player import RolloutPlayer
 from harness.real_controllers.timeline import timeline
 
 
-def play(cluster, kubeconfig, situations, at_once, rest, verbose=False):
+def play(cluster, kubeconfig, situations, at_once, rest, apart=0, verbose=False):
     """Print each situation that fails, or with ``verbose`` each one. Returns the `Figures`."""
     figures = Figures()
     player, report = partial(RolloutPlayer, rest=rest), partial(_report, figures, verbose)
     with Operator(kubeconfig, SHIPPED) as operator:
-        asyncio.run(side_by_side(cluster, operator, situations, player, report, at_once=at_once, apart=0))
+        asyncio.run(side_by_side(cluster, operator, situations, player, report, at_once=at_once, apart=apart))
     figures.faults += operator.faults
     return figures
 
