@@ -66,7 +66,7 @@ class Autoscaled(Scaling):
             if not pod.node_name and (zones := zones_of(pod.node_affinity)):
                 if not (node := self._node_for(pod, zones)):
                     node = self._buy(pod, zones[0], plan, before)
-                elif not self._seems_to_start(node):
+                elif not (self._seems_to_start(node) or self._seems_bought(node, pod)):
                     self.log.append(("swallow", node))
                 self.change(pod.key, "spec", nodeName=node)
         while any("nodeName" in raw["spec"] for raw in self.placeholders("ask")) and not self.away:
@@ -82,10 +82,12 @@ class Autoscaled(Scaling):
         return {node for pod, node in self.ran.items() if not pod.startswith(workloads.AGENT.app)}
 
     def waste(self, node):
-        """A pod no longer waits for a node if another pod has taken its volume, or its gang lacks a pod."""
+        """A pod waits for no node if another has taken its volume or claim, or its gang lacks a pod."""
         alive = Counter(self.asks_of.values())
         taken = {self.asks_of[pod].volume for pod in self.scene().where} - {""}
         own = {pod: self.asks_of[pod] for pod in self.waiting() if pod in self.bought[node].pods}
+        held = self.scene().held.keys()
+        own = {pod: ask for pod, ask in own.items() if held.isdisjoint(ask.claims(pod))}
         waiting = {pod: ask for pod, ask in own.items() if ask.volume not in taken and alive[ask] >= ask.gang}
         since = self.log[self.bought[node].entries :]
         return Waste(waiting, frozenset(self.scene().zones.values()), self.limited, since)
@@ -94,6 +96,11 @@ class Autoscaled(Scaling):
         """Whether a node is young and has no slices."""
         created = parse_time(self.objects["Node", "", node]["metadata"]["creationTimestamp"])
         return self.now < created + TIMEOUT and any(name.startswith(node) for _, name in self.away)
+
+    def _seems_bought(self, node, ask):
+        """Whether somebody else has added the node, and not before the ask pod."""
+        created = self.objects["Node", "", node]["metadata"]["creationTimestamp"]
+        return node not in self.bought and ask.meta.created <= created
 
     def _asked_on(self):
         return {raw["spec"].get("nodeName") for raw in self.placeholders("ask")}

@@ -146,6 +146,12 @@ def of_commands(cluster):
     if any(played.asks_of[pod].spreads for pod in played.nominated):
         return  # its next replica waits for this bind, and other pods may pass meanwhile
     true = {pod: played.ran.get(pod) or played.nominated.get(pod) for pod in pods}
+    if any(entry[0] == "preempt" for entry in played.log[len(cluster.log) :]):
+        # Whether a victim is already ending at the next decision is a race, and changes the scores of nodes.
+        nodes, true = (
+            {pod: on[pod] if pod in played.nominated else bool(on[pod]) for pod in pods}
+            for on in (nodes, true)
+        )
     predicted, found = (Counter((cluster.asks_of[pod].app, on[pod]) for pod in pods) for on in (nodes, true))
     require(predicted == found, "simulate comes true", predicted - found, found - predicted)
 
