@@ -90,6 +90,27 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
 
     Raises `RestoredError`.
     """
+    lists = claims.status.lists
+    differences = await _differences(client, claims, controller)
+    if differences and claims.status.lists != lists:
+        # The feed has skipped events, so memory may never have seen a claim that is deleted by now.
+        again = await _differences(client, claims, controller)
+        differences = again and tuple(sorted({*differences} & {*again}))
+    if differences is None:
+        return None
+    if not controller.blind():
+        known = await controller.ask_later(Engine.inventory)
+        nodes = (node for node in dict(known.setting)["Node"] if isinstance(node, Node))
+        steps = misplaced_steps(nodes, known.claims, known.pods)
+        controller.tell(chain.from_iterable(await controller.in_steps(steps)))
+    await controller.show_all()
+    if differences:
+        await claims.relist()
+        await controller.repair()
+    return differences
+
+
+async def _differences(client: Client, claims: Reflector, controller: Controller) -> tuple[str, ...] | None:
     items = _PackedClaims()
     delivered, version = claims.delivered, 0
     async for page in pages(client, CLAIMS):
@@ -102,18 +123,7 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
     if not await claims.passed(version, 150.0):
         log.info("no audit: the feed of claims did not pass the list in time")
         return None
-
-    differences = await compare(controller, items, str(version))
-    if not controller.blind():
-        known = await controller.ask_later(Engine.inventory)
-        nodes = (node for node in dict(known.setting)["Node"] if isinstance(node, Node))
-        steps = misplaced_steps(nodes, known.claims, known.pods)
-        controller.tell(chain.from_iterable(await controller.in_steps(steps)))
-    await controller.show_all()
-    if differences:
-        await claims.relist()
-        await controller.repair()
-    return differences
+    return await compare(controller, items, str(version))
 
 
 async def compare(controller: Controller, items: Iterable[dict[str, Any]], version: str) -> tuple[str, ...]:
