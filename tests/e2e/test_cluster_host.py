@@ -135,6 +135,7 @@ def test_interrupted_up_leaves_nothing(host: Host, component: str) -> None:
     assert processes.find(paths.cluster_dir(NAMES[0])) == []
 
 
+@pytest.mark.long
 def test_up_works_after_a_killed_up(host: Host) -> None:
     start = command("up", "--name", NAMES[0])
     folder = paths.cluster_dir(NAMES[0])
@@ -146,6 +147,7 @@ def test_up_works_after_a_killed_up(host: Host) -> None:
     run_pod(cluster, "node-a")
 
 
+@pytest.mark.long
 def test_down_works_after_everything_was_killed(host: Host) -> None:
     cluster = local.up(local.Options(name=NAMES[0], nodes=1))
     run_pod(cluster, "node-a")
@@ -156,6 +158,7 @@ def test_down_works_after_everything_was_killed(host: Host) -> None:
     assert look() == host
 
 
+@pytest.mark.long
 def test_an_interrupted_down_finishes(host: Host) -> None:
     local.up(local.Options(name=NAMES[0], nodes=1))
     down = command("down", "--name", NAMES[0])

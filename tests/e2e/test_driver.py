@@ -325,6 +325,7 @@ def test_same_claim_name_with_a_new_uid(stage: Stage) -> None:
         wait_for("the claim to go", lambda: not stage.cluster.request("GET", named)["items"])
 
 
+@pytest.mark.long
 def test_thirty_claims_and_thirty_pods_of_one_claim(stage: Stage) -> None:
     stage.start("--slots=32")
     claims = [stage.claim("a") for _ in range(30)]
@@ -363,6 +364,7 @@ def test_status_of_a_claim_outlives_the_driver_and_ends_with_its_pod(stage: Stag
     wait_for("status gone", lambda: not told())
 
 
+@pytest.mark.long
 def test_slices_of_a_stopped_driver_are_wiped_and_metadata_stays_harmless(stage: Stage) -> None:
     """The kubelet deletes the device slices 30 s after the driver is gone; the pool is then incomplete."""
     stage.start().stop()

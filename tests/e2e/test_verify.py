@@ -87,6 +87,7 @@ def test_a_driver_that_refuses_other_settings(driver: Product, tmp_path: Path) -
     assert "is in use with another subnet" in found["refuse"][1]
 
 
+@pytest.mark.long
 def test_a_driver_that_refuses_nothing(driver: Product, tmp_path: Path) -> None:
     """Its default request takes a whole device."""
     (tmp_path / "careless.py").write_text(CARELESS)
@@ -98,7 +99,7 @@ def test_a_driver_that_refuses_nothing(driver: Product, tmp_path: Path) -> None:
     assert "does not refuse a pod whose settings differ" in found["refuse"][1]
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.long)])
 def test_ctrl_c_leaves_nothing(driver: Product, tmp_path: Path, number: signal.Signals) -> None:
     """The fixture looks for the namespace."""
     driver.driver(driver.cluster.nodes()[0], "--fence-settle=1")

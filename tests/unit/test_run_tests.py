@@ -63,6 +63,7 @@ def test_a_stage_counts_what_pytest_did(tree: Path) -> None:
     assert tests["tests/test_it.py::test_c"] == Result("unit", "skipped", "[nodes] needs nodes")
 
 
+@pytest.mark.long
 def test_the_stage_1_38_repeats_stages_and_is_counted_apart(tree, monkeypatch):
     write(
         tree,
@@ -115,6 +116,7 @@ def test_an_empty_stage_fails(tree: Path) -> None:
     assert run("-k", "nothing") == {}  # the user asked for it
 
 
+@pytest.mark.long
 def test_a_test_that_hangs_is_stopped_and_cleans_up(tree, monkeypatch):
     write(
         tree,
@@ -126,6 +128,7 @@ def test_a_test_that_hangs_is_stopped_and_cleans_up(tree, monkeypatch):
     assert (tree / "cleaned").exists()
 
 
+@pytest.mark.long
 def test_termination_reaches_pytest(tree: Path) -> None:
     """A cancelled CI job signals one process, and all have to end, in order."""
     write(
@@ -241,6 +244,7 @@ def test_tests_that_share_a_cluster_stay_together_and_start_first():
     ]
 
 
+@pytest.mark.long
 def test_one_worker_runs_a_whole_group(tree):
     write(
         tree,

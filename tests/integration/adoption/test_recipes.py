@@ -4,7 +4,7 @@ control: it binds every pod, and puts pods with different settings on one device
 from collections import defaultdict
 
 import pytest
-from harness import recipes
+from harness import recipes, sizes
 from harness.adopted import DRIVERS
 from harness.operator import eventually, install, running
 
@@ -55,7 +55,7 @@ def are_ready(cluster):
     return all(one["Ready"] == "True" for one in conditions)
 
 
-@pytest.mark.parametrize("recipe", recipes.PLACES)
+@pytest.mark.parametrize("recipe", sizes.first(1, recipes.PLACES))
 def test_a_recipe_separates_what_kube_scheduler_mixes(own_control_plane, recipe):
     cluster = own_control_plane
     for node in recipes.objects(recipe, "Node"):

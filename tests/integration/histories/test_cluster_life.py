@@ -39,6 +39,7 @@ def history(control_plane: Cluster, site: Site) -> Iterator[History]:
 # -- pods that can never run ------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_hundreds_of_unschedulable_pods_do_not_delay_a_new_pod(operator: Process, site: Site) -> None:
     for number in range(100):
         site.publish(site.node(f"n{number}"), ["eth1"])

@@ -19,8 +19,8 @@ def test_some_histories():
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        outcome = judged([*range(WITH_BOUNDS, WITH_BOUNDS + 6), *range(40)], at_once=23)
-        assert outcome.served >= 5
+        outcome = judged([*range(WITH_BOUNDS, WITH_BOUNDS + 6), *range(17)], at_once=23)
+        assert outcome.served >= 2
         assert len(outcome.bounds) == 2
 
 

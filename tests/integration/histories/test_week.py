@@ -53,6 +53,7 @@ VIEWS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
 
 
 @pytest.mark.parametrize("seed", [0])
+@pytest.mark.long
 def test_a_short_week(seed: int) -> None:
     with started() as cluster, Operator(cluster, "evict") as operator:
         asyncio.run(play(cluster, seed, SHORT, operator))
