@@ -118,7 +118,7 @@ def test_a_class_that_serves_no_claim_is_listed_with_all_its_users(proposed, rem
         "StatefulSet default/web",
         "template default/idle",
     ]
-    assert all(CHANGE in one and f"=> {remedy}" in one for one in found)
+    assert all(CHANGE in one and remedy in one.partition("=>")[2] for one in found)
 
 
 def test_a_claim_of_several_pods_needs_room_only_once():
