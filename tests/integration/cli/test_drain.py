@@ -396,6 +396,6 @@ def test_cordon_leaves_the_holders(rack):
     assert cordon() == (0, "cordoned")
     assert cordon() == (0, "already cordoned")
     assert (rack.cordons(), rack.in_use()) == ([CORDON], ["eth1"])
-    assert rack.eth1 in doctor(rack.cluster.kubeconfig)["unknown"]["cordons"]
+    assert rack.eth1 in doctor(rack.cluster.kubeconfig, "--driver", rack.driver)["unknown"]["cordons"]
     assert rack.uncordon().returncode == 0
     assert rack.cordons() == []
