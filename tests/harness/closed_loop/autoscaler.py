@@ -83,14 +83,14 @@ class Autoscaled(Scaling):
 
     def waste(self, node):
         """A pod waits for no node if another has taken its volume or claim, or its gang lacks a pod."""
-        alive = Counter(self.asks_of.values())
-        taken = {self.asks_of[pod].volume for pod in self.scene().where} - {""}
+        scene, alive = self.scene(), Counter(self.asks_of.values())
+        taken = {self.asks_of[pod].volume for pod in scene.where} - {""}
         own = {pod: self.asks_of[pod] for pod in self.waiting() if pod in self.bought[node].pods}
-        held = self.scene().held.keys()
-        own = {pod: ask for pod, ask in own.items() if held.isdisjoint(ask.claims(pod))}
+        in_use = {claim for pod in scene.where for claim in self.asks_of[pod].claims(pod)}
+        own = {pod: ask for pod, ask in own.items() if in_use.isdisjoint(ask.claims(pod))}
         waiting = {pod: ask for pod, ask in own.items() if ask.volume not in taken and alive[ask] >= ask.gang}
         since = self.log[self.bought[node].entries :]
-        return Waste(waiting, frozenset(self.scene().zones.values()), self.limited, since)
+        return Waste(waiting, frozenset(scene.zones.values()), self.limited, since)
 
     def _seems_to_start(self, node):
         """Whether a node is young and has no slices."""

@@ -108,7 +108,14 @@ def test_new_selectors_need_room_on_their_devices(driver):
 
 @pytest.mark.parametrize(
     ("proposed", "remedy"),
-    [(device_class(only=[7]), "correct the selectors"), (device_class(None), "give the extractor a default")],
+    [
+        (device_class(only=[7]), "correct the selectors"),
+        (
+            device_class(None),
+            "if the claim has the setting, correct the extractor's apiGroup, kind or field; "
+            "otherwise give the extractor a default",
+        ),
+    ],
     ids=["no device", "no key"],
 )
 def test_a_class_that_serves_no_claim_is_listed_with_all_its_users(proposed, remedy):
@@ -118,7 +125,7 @@ def test_a_class_that_serves_no_claim_is_listed_with_all_its_users(proposed, rem
         "StatefulSet default/web",
         "template default/idle",
     ]
-    assert all(CHANGE in one and remedy in one.partition("=>")[2] for one in found)
+    assert all(CHANGE in one and f"=> {remedy}" in one for one in found)
 
 
 def test_a_claim_of_several_pods_needs_room_only_once():
