@@ -36,13 +36,14 @@ class Waste(NamedTuple):
 
 class Autoscaled(Scaling):
     """``most`` is the maximum of the node group. With 0 there is none. ``bought`` has all added nodes, and
-    ``wasted`` those that were removed without ever having had a pod."""
+    ``wasted`` those that were removed without ever having had a pod. ``replaced`` are those whose Node was
+    missing when another node was added."""
 
     def __init__(self, most, *raws, **options):
         super().__init__(*raws, **options)
         self.most, self.autoscaling = most, bool(most)
         self.bought, self.wasted, self.dead, self.drained = {}, {}, set(), set()
-        self.limited = False
+        self.limited, self.replaced = False, set()
         self.use("Karpenter")
 
     def use(self, autoscaler):
@@ -129,6 +130,7 @@ class Autoscaled(Scaling):
         )
         node = self.add_node(zone)
         self.bought[node] = next((p for p in purchases if p.pods not in provided), blank)
+        self.replaced |= {name for kind, name in self.away if kind == "Node"}
         self.log.append(("add", node))
         return node
 

@@ -27,7 +27,8 @@ def of_added_nodes(cluster):
     for node, waste in ({node: cluster.waste(node) for node in unused} | cluster.wasted).items():
         purchase = cluster.bought[node]
         gone = purchase.pods and not waste.waiting
-        excused = gone or node in cluster.dead | cluster.drained or _was_unforeseeable(purchase, waste)
+        lost = node in cluster.dead | cluster.drained | cluster.replaced
+        excused = gone or lost or _was_unforeseeable(purchase, waste)
         require(excused, "no node is added that gets no pod, unless its pods went away", node, purchase.pods)
     scene = cluster.scene()
     worth = (pod for pod, ask in scene.asks.items() if ask.wants and ask.priority >= cluster.cutoff)
