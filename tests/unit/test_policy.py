@@ -35,7 +35,7 @@ def run(folder: Path, text: str, ci: str) -> tuple[int, str]:
     """Exit code and output of pytest over one file, with nothing but the policy loaded."""
     (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n    e2e: x\n    integration: x\n")
     (folder / "test_it.py").write_text(text)
-    env = {**os.environ, "CI": ci, "PYTHONPATH": str(TESTS)}
+    env = {**os.environ, "CI": ci, "PYTHONPATH": str(TESTS), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     command = [
         sys.executable,
         "-m",
