@@ -38,6 +38,7 @@ def tolerating(namespace, name):
     return json.dumps(template)
 
 
+@pytest.mark.local_nodes  # its further scheduler would have to be compiled
 def test_two_subnets_never_share_the_nic(two_nodes, product, namespace, tmp_path):
     kubectl, pods = two_nodes.kubectl, Pods(two_nodes, namespace)
 

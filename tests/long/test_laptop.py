@@ -21,3 +21,4 @@ def test_newcomer(laptop: Laptop, command: str) -> None:
     run = laptop.run(f"cd clone && {command}", seconds=3600)
     assert run.returncode == 0, run.stdout
     assert not laptop.run("docker ps --quiet").stdout
+    assert "kubernetes-" not in laptop.run("ls .cache/dra-sharing-affinity/bin").stdout
