@@ -107,7 +107,8 @@ def recorded(story):
         world, steps = history.cluster, lambda _: history.play()
     else:
         world, steps = story()
-    return replace(world.options, memory=1 << 15), churn.record(world, steps)
+    # Half of it has to hold a compiled extractor beside its results. Programs are larger from Python 3.14 on.
+    return replace(world.options, memory=44 << 10), churn.record(world, steps)
 
 
 @pytest.fixture(autouse=True)
