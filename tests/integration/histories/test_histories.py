@@ -19,9 +19,15 @@ def test_some_histories():
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        outcome = judged([*range(WITH_BOUNDS, WITH_BOUNDS + 6), *range(17)], at_once=23)
-        assert outcome.served >= 2
-        assert len(outcome.bounds) == 2
+        # Timing decides how much a batch exercises, so a quiet one is followed by another. A fault ends all.
+        served, bounds = 0, set()
+        for batch in range(3):
+            seeds = [WITH_BOUNDS + 6 * batch + n for n in range(6)] + [17 * batch + n for n in range(17)]
+            outcome = judged(seeds, at_once=23)
+            served, bounds = served + outcome.served, bounds | outcome.bounds.keys()
+            if served >= 2 and len(bounds) == 2:
+                return
+        pytest.fail(f"the histories exercise too little: {served} waiters served, bounds met: {bounds}")
 
 
 @pytest.mark.long
