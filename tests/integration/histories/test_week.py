@@ -127,6 +127,11 @@ class Operator:
         self._end(kill)
         self.process = self._start()
 
+    def until_started(self) -> None:
+        """An operator ends if it finds no API server at its start, and here no kubelet tries again."""
+        process = self.process
+        eventually("the operator to start", lambda: process.said('"event": "starting"'), REST, process)
+
     def _end(self, kill: bool) -> None:
         by_itself = self.process.process.poll() is not None
         if kill:
@@ -206,8 +211,13 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
 
 
 def restarts(cluster: Cluster, operator: Operator | None) -> Restarts:
+    def restart(name: str, kill: bool) -> None:
+        if name == "apiserver" and operator is not None:
+            operator.until_started()
+        cluster.restart(name, kill9=kill)
+
     def component(name: str) -> Callable[[bool], Awaitable[None]]:
-        return lambda kill: asyncio.to_thread(cluster.restart, name, kill9=kill)
+        return lambda kill: asyncio.to_thread(restart, name, kill)
 
     found = {name: component(name) for name in ("scheduler", "controller-manager", "apiserver")}
     if operator is not None:
