@@ -106,7 +106,7 @@ def weigh(roots, whole=()):
         elif isinstance(one, dict):
             todo += ((part, owner) for part in (*one, *one.values()))
         elif isinstance(one, types.CoroutineType):
-            if not one.cr_running:  # the caller, whose variables hold earlier weights
+            if not one.cr_running:  # leave out the caller, whose variables hold earlier weights
                 todo += ((part, one.__qualname__) for part in gc.get_referents(one))
         elif owner not in whole and "sharing_affinity" in type(one).__module__ and hasattr(one, "__dict__"):
             todo += ((part, f"{type(one).__name__}.{name}") for name, part in vars(one).items())
