@@ -32,6 +32,8 @@ jobs:
           path: ~/.cache/dra-sharing-affinity
           key: long-${{ strategy.job-index }}-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/versions.py', 'e2e/recipe.py', 'tests/oracle/**/go.*') }}
           restore-keys: cluster-${{ runner.os }}-${{ runner.arch }}- # those of ci, which lack Kubernetes 1.38, Karpenter and Kueue
+      - name: tools, without which the tests of alerts and releases are skipped
+        run: sudo --preserve-env=CI,HOME,PATH make build ARGS=--tools
       - name: long tests, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long STAGES=${{ matrix.stages }} ARGS="${{ matrix.args }}"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
