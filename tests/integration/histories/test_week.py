@@ -205,7 +205,10 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     print(
         f"refused nodes: {len(refused)} {refused[:10]}, and {len(cleared) - len(refused)} that the plan loses"
     )
-    assert (judge.double, evictions.mistakes(), left_behind, leaks) == ([], [], [], [])
+    print(f"devices given out twice: {judge.double}")
+    if operator:  # in a busy week, kube-scheduler 1.37 alone can give out more slots than a device has
+        assert judge.double == []
+    assert (evictions.mistakes(), left_behind, leaks) == ([], [], [])
     assert bool(evictions.victims) == evicts
     return Outcome(p50, p99, refused)
 
