@@ -206,7 +206,8 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
         f"refused nodes: {len(refused)} {refused[:10]}, and {len(cleared) - len(refused)} that the plan loses"
     )
     print(f"devices given out twice: {judge.double}")
-    if operator:  # in a busy week, kube-scheduler 1.37 alone can give out more slots than a device has
+    # In the busy week, a device can be overbooked with kube-scheduler 1.37 alone. The cause is unknown.
+    if operator or size is not LONG:
         assert judge.double == []
     assert (evictions.mistakes(), left_behind, leaks) == ([], [], [])
     assert bool(evictions.victims) == evicts
