@@ -17,8 +17,8 @@ jobs:
         include:
           - {stages: long, args: tests/integration}
           - {stages: long, args: tests/mutants tests/property}
-          - {stages: long, args: --ignore=tests/integration --ignore=tests/mutants --ignore=tests/property}
-          - {stages: "1.38", args: ""}
+          - {stages: long, args: --ignore=tests/integration --ignore=tests/mutants --ignore=tests/property, tools: true}
+          - {stages: "1.38", args: "", tools: true}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -33,6 +33,7 @@ jobs:
           key: long-${{ strategy.job-index }}-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/versions.py', 'e2e/recipe.py', 'tests/oracle/**/go.*') }}
           restore-keys: cluster-${{ runner.os }}-${{ runner.arch }}- # those of ci, which lack Kubernetes 1.38, Karpenter and Kueue
       - name: tools, without which the tests of alerts and releases are skipped
+        if: matrix.tools
         run: sudo --preserve-env=CI,HOME,PATH make build ARGS=--tools
       - name: long tests, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long STAGES=${{ matrix.stages }} ARGS="${{ matrix.args }}"
