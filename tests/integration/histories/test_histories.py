@@ -19,7 +19,7 @@ def test_some_histories():
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        # Timing decides how much a batch exercises, so a quiet one is followed by another. A fault ends all.
+        # Timing decides what a batch covers. If that is too little, play another. A fault fails at once.
         served, bounds = 0, set()
         for batch in range(3):
             seeds = [WITH_BOUNDS + 6 * batch + n for n in range(6)] + [17 * batch + n for n in range(17)]
