@@ -10,7 +10,7 @@ from harness.preempting import Preempting
 from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine.evaluations import at_once
-from sharing_affinity.engine.scaling.steering import Steering
+from sharing_affinity.engine.features.node_groups.steering import Steering
 
 POOL = {"pool": "nics"}
 ZONE, TYPE = "topology.kubernetes.io/zone", "node.kubernetes.io/instance-type"
@@ -72,7 +72,7 @@ class Scaling(Preempting):
         self.remove(name)
 
     def plan(self):
-        return at_once(self.engine.scale_up(self.now, self.steering.rests.resting(self.now)))
+        return at_once(self.engine.scale_up(self.now, self.steering.resting(self.now)))
 
     def wishes(self, group="nics"):
         return [need.wish for need in self.plan().groups[group].nodes]

@@ -56,6 +56,8 @@ class Controller:
     partition: int = 0
     """A StatefulSet leaves the pods below this ordinal as they are."""
     paused: bool = False
+    changed: bool = False
+    """Whether its spec has changed since it was created."""
 
 
 def controller_of(pod: Pod) -> Ref | None:
@@ -96,6 +98,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         rolls=rolls or (kind in ("StatefulSet", "DaemonSet") and update.text("type") != "OnDelete"),
         partition=partition,
         paused=spec.flag("paused"),
+        changed=generation > 1,
     )
 
 

@@ -6,8 +6,12 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 
 from __future__ import annotations
 
+import weakref
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from sharing_affinity.allocator import Selectors
@@ -15,27 +19,31 @@ from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Rec
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import audit
 from sharing_affinity.engine.audit import STEP
-from sharing_affinity.engine.cycle import SchedulingCycle
-from sharing_affinity.engine.drains import Drains, DrainSearch
+from sharing_affinity.engine.cycle import SchedulingCycle, found_no_node
 from sharing_affinity.engine.evaluations import Evaluations, at_once, final_answer
+from sharing_affinity.engine.features.advice import advice
+from sharing_affinity.engine.features.drains import Drains, DrainSearch
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
+from sharing_affinity.engine.features.node_groups.fleet import Fleet, fleet_of
+from sharing_affinity.engine.features.node_groups.planner import NodePlanner
+from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
+from sharing_affinity.engine.features.preemption.feature import Preemption
+from sharing_affinity.engine.features.preemption.outlook import describe
+from sharing_affinity.engine.features.repacking.feature import Repacking
+from sharing_affinity.engine.features.rollouts import costs
+from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.placement.hidden import hidden_device
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
-from sharing_affinity.engine.preemption.admission import Admission
-from sharing_affinity.engine.preemption.outlook import describe
-from sharing_affinity.engine.preemption.supervisor import Supervisor
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.releases import Releases
 from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
+from sharing_affinity.engine.reports.reservations import Reserved, reservations
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
-from sharing_affinity.engine.rollouts import costs
-from sharing_affinity.engine.rollouts.stalls import Stalls
-from sharing_affinity.engine.scaling.fleet import Fleet, fleet_of, orphans
-from sharing_affinity.engine.scaling.planner import NodePlanner
-from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,
@@ -58,6 +66,7 @@ from sharing_affinity.engine.types import (
     Review,
     SliceStatus,
     Unplaced,
+    makes_plans,
 )
 from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.extraction import RequestKeys
@@ -88,11 +97,12 @@ class Engine:
         self._evaluations = Evaluations(self._state)
         self._placer = Placer(self._state)
         self._follow_ups = FollowUps(self._state)
-        self._admission = Admission(self._state, self._placer)
-        self._supervisor = Supervisor(self._state, self._admission)
-        self._stalls = Stalls(self._state, self._placer)
-        self._cycle = SchedulingCycle(self._state, self._placer, self._admission, self._stalls)
-        self._node_planner = NodePlanner(self._state, self._placer, self._evaluations)
+        self._cycle = SchedulingCycle(self._state, self._placer)
+        self._rollouts, self._node_groups = Rollouts(self._state, self._placer), NodeGroups(self._state)
+        self._preemption = (Repacking if self.options.repack else Preemption)(self._state, self._placer)
+        on = (self._rollouts, self._preemption) if makes_plans(self.options) else (self._rollouts,)
+        self._state.features += map(weakref.proxy, on)
+        self._node_planner = NodePlanner(self._state, self._placer, self._evaluations, self._node_groups)
         self._releases = Releases(self._state)
         self._note = self._state.note
 
@@ -158,8 +168,9 @@ class Engine:
     def run_until_settled(self, now: float, new_uuid: Callable[[], str]) -> Iterator[Decided]:
         """Decide until nothing changes. Time stands still, so back-offs are skipped."""
         pending = self._state.pending
+        make_plans = partial(self._preemption.spare_time, now, lambda: True) if self._preempts() else tuple
         while True:
-            final_answer(lambda: self._admit(now), self.extract)
+            final_answer(make_plans, self.extract)
             if (turn := pending.next(now)) is None:
                 pending.hurry()
             if (turn := turn or pending.next(now)) is None:
@@ -210,43 +221,57 @@ class Engine:
 
     def explain(self, pod: PodKey, now: float) -> Decision:
         """As :meth:`decide`, but the diagnosis covers every node in detail, and there may be advice."""
-        return self._cycle.explain(pod, now)
+        decision = self._cycle.decide(pod, now, lambda: "", detail=1 << 30)
+        if found_no_node(decision):
+            stalls, admission = self._rollouts.stalls, self._preemption.admission
+            with suppress(NotReady):
+                if (workload := stalls.rolling(self._state.pods[pod])) and (
+                    stall := stalls.judge(workload, now)
+                ):
+                    return replace(decision, stall=stall, outlook=None)
+                return replace(decision, advice=admission.attempt(pod, now, partial(advice, admission)))
+        return decision
 
     def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
         """Close devices for refused pods and judge their rollouts, until ``more()`` is false."""
-        self._state.kept.sweep(now)
-        self._stalls.review(now, more)
-        self._admit(now, more)
+        for feature in self._state.features:
+            feature.spare_time(now, more)
 
-    def _admit(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
-        while self._admission.busy and more() and (changes := self._admission.step(now)) is not None:
-            self._note(changes)
+    def _preempts(self) -> bool:
+        return self._preemption in self._state.features
 
     def review_plans(self, now: float) -> Review:
         """End the plans that have failed, and find the requests that the others need."""
-        return self._supervisor.review(now)
+        return self._preemption.review(now) if self._preempts() else Review()
 
     def expects_plans(self) -> bool:
         """Whether :meth:`plan` and :meth:`review_plans` have to be called soon, also if nothing changes."""
-        return self._admission.busy or self._supervisor.busy or self._stalls.busy
+        return any(feature.is_busy() for feature in self._state.features)
 
     def resume_plans(self, now: float) -> None:
         """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""
         self._state.workload_objects.wanted.clear()  # of questions in the middle of the first lists
-        self._note(self._state.plans.take_over(now))
-        self._supervisor.resume(now, self.extract)
+        if not self._preempts() and any(pod.plan for pod in self._state.pods.values()):
+            self._state.features.append(weakref.proxy(self._preemption))  # only to remove these plans
+        for feature in self._state.features:
+            feature.new_leader(now)
         self._state.pending.take_over(now)
 
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""
-        return tuple(describe(self._state, plan) for _, plan in sorted(self._state.plans.by_pod.items()))
+        return tuple(describe(self._state, plan) for _, plan in sorted(self._preemption.plans.by_pod.items()))
+
+    def reservations(self, now: float) -> tuple[Reserved, ...]:
+        """The devices that are reserved, whole or in part, and for whom."""
+        return reservations(self._state, now)
 
     def scale_up(self, now: float, resting: frozenset[str] = frozenset()) -> Generator[None, None, ScaleUp]:
         """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps.
 
         The pods with the ``resting`` UIDs are left out, and so are pods that equal them.
         """
-        return self._node_planner.plan(now, resting)
+        helps = self._preemption.plans.helps if isinstance(self._preemption, Repacking) else None
+        return self._node_planner.plan(now, resting, helps)
 
     def queue_revision(self) -> int:
         """A number that changes with the set of pods that found no node. Then a new plan is urgent."""
@@ -258,11 +283,11 @@ class Engine:
 
     def fleet(self, group: str, namespace: str, now: float = 0.0) -> Fleet | None:
         """The nodes of a node group, and its placeholders in ``namespace``. None: there is no such group."""
-        return fleet_of(self._state, group, namespace, now)
+        return fleet_of(self._state, self._node_groups, group, namespace, now)
 
     def orphans(self, namespace: str) -> list[Pod]:
         """The placeholders in ``namespace`` whose node group is not known."""
-        return orphans(self._state, namespace)
+        return self._node_groups.orphans(namespace)
 
     def claim_keys(self, pod: PodKey) -> tuple[RequestKeys, ...]:
         """The affinity keys of a pending pod's claims. Call after :meth:`explain`."""
@@ -354,9 +379,7 @@ class Engine:
 
     def stop_keeping(self) -> bool:
         """Keep no device for successors any longer, for callers whose time stands still. False: none was."""
-        was_keeping = bool(self._state.kept.by_device)
-        if was_keeping:
-            self._state.kept.clear()
+        if was_keeping := self._rollouts.restarts.release_all():
             self.renew()
         return was_keeping
 
@@ -390,7 +413,7 @@ class Engine:
 
         ``new_uuid`` is not used.
         """
-        return DrainSearch(self._state, self._evaluations, now, repacking=repacking).run()
+        return DrainSearch(self._preemption.plans, self._evaluations, now, repacking=repacking).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
         """The devices whose confirmed holders have different keys."""

@@ -1,32 +1,24 @@
 """The scheduling cycle: decides on the pod whose turn it is, and assumes the placement or parks the pod.
 
-Equal pods share a refusal. The members of a gang have one turn together. A pod that found no node is offered
-to the preemption of locks.
+Equal pods share a refusal. The members of a gang have one turn together. The features learn
+of each pod that was placed or found no node (:mod:`extension_points`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
-from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from itertools import chain
-from typing import Final, NamedTuple, TypeGuard
+from typing import Final, TypeGuard
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
-from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.placement.corrections import corrected
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
-from sharing_affinity.engine.preemption.admission import Admission
-from sharing_affinity.engine.preemption.outlook import advice, outlook
 from sharing_affinity.engine.queue.pending_pods import FIRST_BACK_OFF, Parking, Turn
-from sharing_affinity.engine.rollouts.stalls import Stalls
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.services import service_of
 from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced
 
 Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
@@ -36,41 +28,24 @@ _BIND_BACK_OFF: Final = 0.002
 """Replicas that spread wait for the binds of each round, and each bind but the last wakes them in vain."""
 
 
-class _Kin(NamedTuple):
-    """What pods need in common to share an answer while devices may be closed."""
-
-    likeness: Hashable
-    service: Hashable
-    apart: PodKey | None
-
-
-def _found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
+def found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
     return isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE and decision.finding is None
 
 
 class SchedulingCycle:
     """`Engine` describes the methods that it shares with this class."""
 
-    def __init__(self, state: ClusterState, placer: Placer, admission: Admission, stalls: Stalls) -> None:
+    def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
-        self._admission, self._stalls = admission, stalls
 
     def take(self, turn: Turn, now: float, new_uuid: Callable[[], str], decide: Decide) -> list[Decided]:
         """``decide`` is :meth:`Engine.decide`, which a subclass may override."""
         state, key = self._state, turn.pod
         if state.groups.needed(state.pods[key]):
             return self._take_for_gang(turn, now, new_uuid)
-        like = likeness(state, key)
-        if state.plans.enabled:  # closed devices are open to replacements, and a rest is one pod's own
-            pod = state.pods[key]
-            apart = pod.meta.uid in state.plans.evicted or state.plans.moves.place_of(pod) is not None
-            like = _Kin(like, service_of(pod), key if apart else None)
-        elif (service := service_of(state.pods[key])) in state.kept.workloads or (
-            service is not None and state.workload_objects.has_revisions(service)
-        ):
-            like = like, service  # devices are kept for it, or its answer may name it
+        like = likeness(state, key), *[feature.likeness(state.pods[key]) for feature in state.features]
         standing = state.pending.standing(like)
-        if standing is not None and standing.answer is not None and key not in state.plans.by_pod:
+        if standing is not None and standing.answer is not None and key not in state.reservations.by_waiter:
             # An equal pod was refused, and no event since then could help.
             return [self._decided(turn, standing.answer, state.pending.park(key, standing, now))]
         return self._end(turn, decide(key, now, new_uuid), like, now)
@@ -107,8 +82,8 @@ class SchedulingCycle:
             # The pod is tried again if a claim does not get its allocation, or loses it.
             parking = Parking(pod, lasting)
             self.assume(decision)
-            if self._state.plans.enabled:
-                self._state.plans.services.placed(self._state.pods[pod], now)
+            for feature in self._state.features:
+                feature.placed(self._state.pods[pod], now)
         else:
             decision = pending.steady(like, decision, now)
             passing = decision.reason in _PASSING
@@ -118,20 +93,17 @@ class SchedulingCycle:
             back_off = FIRST_BACK_OFF
             if decision.finding == Cause.EARLIER_BINDS():
                 passing, shared, back_off = False, True, _BIND_BACK_OFF
-            hints, retry_at = decision.hints | lasting, decision.retry_at
             common = decision
-            if _found_no_node(decision):
-                self._stalls.offer(self._state.pods[pod], now)
-            if isinstance(like, _Kin) and _found_no_node(decision):
-                self._admission.offer(self._state.pods[pod])
-                chance = self._admission.next_chance(self._state.pods[pod], now)
-                retry_at = min(filter(None, (retry_at, chance)), default=None)
-                hints, common = hints | {plan_ended(like.likeness)}, replace(decision, outlook=None)
-            parking = Parking(like if shared else pod, hints, common, retry_at, not passing, back_off)
-        told, planned = pending.park(pod, parking, now), self._state.plans.by_pod
-        # The waiter of a plan is parked with its equals, but only its own turns tell it about the plan.
-        others = [key for key in told if key not in planned]
-        if pod not in planned:
+            if found_no_node(decision):
+                common = replace(decision, outlook=None)
+                for feature in self._state.features:
+                    common = feature.refused(self._state.pods[pod], common, now)
+            hints = common.hints | lasting
+            parking = Parking(like if shared else pod, hints, common, common.retry_at, not passing, back_off)
+        told, waiters = pending.park(pod, parking, now), self._state.reservations.by_waiter
+        # A pod with a reservation is parked with its equals, but has a message of its own.
+        others = [key for key in told if key not in waiters]
+        if pod not in waiters:
             return [self._decided(turn, decision, others)]
         rest = [self._decided(Turn(others[0]), parking.answer, others)] if others and parking.answer else []
         return [self._decided(turn, decision, [pod]), *rest]
@@ -152,22 +124,9 @@ class SchedulingCycle:
         if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
             return guarded(decision)
         decision = corrected(self._state, self._placer.reader, pod, decision)
-        if _found_no_node(decision) and (stall := self._stalls.known(self._state.pods[pod])) is not None:
-            return replace(decision, stall=stall)
-        if pod in self._state.plans.by_pod and _found_no_node(decision):
-            return replace(decision, outlook=outlook(self._state, self._state.plans.by_pod[pod]))
-        return decision
-
-    def explain(self, pod: PodKey, now: float) -> Decision:
-        decision = self.decide(pod, now, lambda: "", detail=1 << 30)
-        if _found_no_node(decision):
-            with suppress(NotReady):
-                workload = self._stalls.rolling(self._state.pods[pod])
-                if workload is not None and (stall := self._stalls.judge(workload, now)) is not None:
-                    return replace(decision, stall=stall, outlook=None)
-                return replace(
-                    decision, advice=self._admission.attempt(pod, now, partial(advice, self._admission))
-                )
+        if found_no_node(decision):
+            for feature in self._state.features:
+                decision = feature.describe(self._state.pods[pod], decision)
         return decision
 
     def assume(self, placed: Placed) -> Changes:

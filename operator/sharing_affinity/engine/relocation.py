@@ -11,17 +11,30 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
-from sharing_affinity.api import Pod
+from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.evaluations import Steps, at_once, catch_up
-from sharing_affinity.engine.placement.attempt import Attempt, IsClosed
+from sharing_affinity.engine.placement.attempt import Attempt, IsExcluded
 from sharing_affinity.engine.placement.contest import Winner
 from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, surplus, tally
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.moves import Move, Mover
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.locks import DeviceId, Hold
+
+
+class Mover(NamedTuple):
+    """A pod as its replacement would be, and the claims that end with it."""
+
+    pod: Pod
+    claims: tuple[Claim, ...]
+
+
+class Move(NamedTuple):
+    mover: Mover
+    node: str
+    holds: tuple[tuple[DeviceId, Hold], ...]
 
 
 class Lock(NamedTuple):
@@ -88,10 +101,10 @@ def mover_of(state: ClusterState, pod: Pod) -> Mover:
 
 
 class Relocation:
-    """All changes are made in ``world``."""
+    """All changes are made in ``world``. ``soon`` is the time for all but reservations."""
 
-    def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, now: float) -> None:
-        self.state, self._placer, self._world, self._now = state, placer, world, now
+    def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, now: float, soon: float) -> None:
+        self.state, self._placer, self._world, self._now, self._soon = state, placer, world, now, soon
 
     def leave(self, movers: Iterable[Mover]) -> set[DeviceId]:
         """Returns the devices that the pods had."""
@@ -101,13 +114,20 @@ class Relocation:
             devices = devices.union(*(self._world.hold(claim.meta.uid, ()) for claim in claims))
         return devices
 
-    def attempt(self, mover: Mover, is_closed: IsClosed) -> Attempt | None:
-        """Begin to place a pod that has left. None: the operator would not. Raises `NotReady`."""
+    def attempt(self, mover: Mover, is_excluded: IsExcluded, priority: int | None = None) -> Attempt | None:
+        """Begin to place a pod that has left. None: the operator would not. Raises `NotReady`.
+
+        Against reservations, ``priority`` counts instead of the pod's own.
+        """
         meta, reader = replace(mover.pod.meta, deleting=False), self._placer.reader
         pod = replace(mover.pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
         catch_up(self.state, list(reader.signatures(mover.claims)), meta.namespace)
-        pod_claims = self._placer.supposed(pod, mover.claims)
-        return Attempt(self.state, reader, pod_claims, self._now, is_closed) if pod_claims else None
+        if (pod_claims := self._placer.supposed(pod, mover.claims)) is None:
+            return None
+        ranked = pod if priority is None else replace(pod, priority=priority)
+        view = View(self.state.reservations, ranked, self._now)
+        self._world.keep_room(view.places)
+        return Attempt(self.state, reader, pod_claims, self._soon, view, is_excluded)
 
     def arrive(self, mover: Mover, attempt: Attempt, winner: Winner) -> Move:
         pod_claims, node = attempt.pod_claims, winner.node.name

@@ -7,7 +7,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api.findings import Actor, Cause
 from sharing_affinity.engine import Placed, PodKey
-from sharing_affinity.engine.drains import Drain
+from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
 from sharing_affinity.engine.reports.waiting import Category, Waiting
 from sharing_affinity.inspection import bounds, unstarted_holders

@@ -11,7 +11,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.command_errors import CommandError, suggestion
 from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
-from sharing_affinity.engine.preemption.obstacles import own_group
+from sharing_affinity.engine.features.advice import own_group
 from sharing_affinity.inspection import (
     binding_conditions,
     failed_starts,

@@ -18,6 +18,7 @@ from itertools import groupby
 from math import inf
 
 from sharing_affinity.api import Pod
+from sharing_affinity.engine.workloads.removal_order import health, removal_key
 from sharing_affinity.inspection.simulation import Rollout, Simulation
 
 _Device = tuple[str, str, str]
@@ -31,7 +32,7 @@ def of_scale_down(simulation: Simulation, rollout: Rollout) -> list[Pod]:
     ranked = (*pods, *plan.old) if plan.workload.raw["kind"] == "Deployment" else ()
     ranks = Counter(pod.node_name for pod in ranked)
     pods.sort(key=lambda pod: (pod.meta.created, pod.meta.name), reverse=True)
-    return sorted(pods, key=lambda pod: (_health(pod), plan.costs.get(pod.key, 0), -ranks[pod.node_name]))
+    return sorted(pods, key=lambda pod: (health(pod), plan.costs.get(pod.key, 0), -ranks[pod.node_name]))
 
 
 def of_rollout(simulation: Simulation, rollout: Rollout, *, lucky: bool) -> list[Pod]:
@@ -41,8 +42,7 @@ def of_rollout(simulation: Simulation, rollout: Rollout, *, lucky: bool) -> list
     ranks = _Ranks(simulation, rollout)
 
     def certain(pod: Pod) -> tuple[bool, str, str, int, int]:
-        age = plan.revisions.get(pod.controller, "")
-        return is_serving(pod), age, pod.controller, _health(pod), plan.costs.get(pod.key, 0)
+        return removal_key(pod, plan.revisions.get(pod.controller, ""), plan.costs.get(pod.key, 0))
 
     # With fewer replicas, the Deployment scales down before it rolls.
     excess = len(pods) - plan.wanted
@@ -56,16 +56,6 @@ def of_rollout(simulation: Simulation, rollout: Rollout, *, lucky: bool) -> list
             order += chance.take(possible, room - len(sure))
         order += chance.take(equal)
     return order
-
-
-def is_serving(pod: Pod) -> bool:
-    return bool(pod.node_name) and pod.ready
-
-
-def _health(pod: Pod) -> int:
-    if not pod.node_name:
-        return 0
-    return {"Pending": 1, "Unknown": 2}.get(pod.phase, 3 + pod.ready)
 
 
 class _Ranks:

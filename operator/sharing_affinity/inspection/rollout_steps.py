@@ -10,6 +10,7 @@ from collections import deque
 
 from sharing_affinity.api import Pod, parse_pod
 from sharing_affinity.engine import Placed, PodKey, Reason
+from sharing_affinity.engine.workloads.removal_order import is_serving
 from sharing_affinity.inspection import controller_manager, removal_order
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
 from sharing_affinity.manifests.inventory import EPOCH
@@ -22,7 +23,7 @@ def prepare(plan: Plan, pods: list[JSON]) -> Rollout:
         return Rollout(plan, deque(pods), deque(plan.old))
     missing = len(pods) - len(plan.old)
     successors = {old.key: new for old, new in zip(plan.old, pods[missing:], strict=True)}
-    old = plan.old if plan.ordered else sorted(plan.old, key=removal_order.is_serving)
+    old = plan.old if plan.ordered else sorted(plan.old, key=is_serving)
     return Rollout(plan, deque(pods[:missing]), deque(old), successors=successors)
 
 
@@ -99,7 +100,7 @@ def _replace_in_place(simulation: Simulation, rollout: Rollout) -> None:
     if plan.ordered and starting:
         return
     while old:
-        is_down = not plan.ordered and not removal_order.is_serving(old[0])
+        is_down = not plan.ordered and not is_serving(old[0])
         if is_down or len(rollout.starting) < plan.unavailable:
             controller_manager.delete(simulation, old[0])
             _create(simulation, rollout, rollout.successors.pop(old.popleft().key))

@@ -10,11 +10,11 @@ from harness.closed_loop.situations import ANCHOR, WAITER, WEB, done, outcome, p
 from harness.closed_loop.workloads import Ask, Want
 
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.engine.preemption import admission
-from sharing_affinity.engine.preemption.moving import Moving
-from sharing_affinity.engine.preemption.planner import Planner
-from sharing_affinity.engine.preemption.repacker import Repacker
-from sharing_affinity.engine.state.phases import Phase
+from sharing_affinity.engine.features.repacking import admission
+from sharing_affinity.engine.features.repacking.moving import Moving
+from sharing_affinity.engine.features.repacking.phases import Phase
+from sharing_affinity.engine.features.repacking.planner import RepackPlanner
+from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.types import Evict
 from sharing_affinity.runtime.plan_turns import PlanTurns
 
@@ -35,8 +35,7 @@ def refuse_all(cluster):
 
 
 def phases(engine, now):
-    moves = engine._state.plans.moves
-    return [phase for one in moves.active if (phase := moves.phase(one, now)) is not Phase.DONE]
+    return [phase for one in engine._preemption.plans.active if (phase := one.phase(now)) is not Phase.DONE]
 
 
 @controllers
@@ -344,6 +343,6 @@ def test_an_error_in_planning_drops_the_pod_until_its_next_try(monkeypatch):
     cluster.deploy(WAITER)
     refuse_all(cluster)
     with monkeypatch.context() as patch:
-        patch.setattr(Planner, "to_repack", broken)
+        patch.setattr(RepackPlanner, "to_repack", broken)
         assert [len(turns.take(cluster.engine, cluster.now + n).errors) for n in range(2)] == [1, 0]
     assert outcome(cluster) == (1, [])

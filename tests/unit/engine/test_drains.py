@@ -5,7 +5,7 @@ from harness import objects as o
 from harness.capacity import holder
 from harness.worlds import World
 
-from sharing_affinity.engine import drains
+from sharing_affinity.engine.features import drains
 
 
 def cluster(*raws, nodes="abcd", devices=("eth1",), **options):

@@ -9,7 +9,7 @@ from harness.node_groups import node_group
 
 from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.engine.scaling.steering import Steering
+from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.engine.types import Review
 from sharing_affinity.runtime import workload_reads
 from sharing_affinity.runtime.kube.kinds import TAINT_RULES

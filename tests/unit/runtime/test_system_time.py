@@ -12,7 +12,7 @@ from harness.node_groups import node_group
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.engine.scaling.steering import Steering
+from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.runtime import server_version
 from sharing_affinity.runtime.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions

@@ -34,11 +34,11 @@ def replay(
     trial.take("ResourceClaim", (claim for claim in inventory.claims if claim.allocation))
     state = trial.state
     above = [
-        Excess(driver, namespace, devices, limit)
+        Excess(driver, namespace, limit - int(left), limit)
         for driver in sorted(drivers)
         for namespace in sorted(state.ledger.namespaces_on(driver))
         if (limit := state.lock_limit(driver, namespace)) is not None
-        and (devices := len(state.ledger.held_by(driver, namespace))) > limit
+        and (left := state.reservations.headroom(driver, namespace)) < 0
     ]
     walk = _Restart(trial, inventory, known_objects(templates, controllers), drivers)
     return above, list(walk.of({excess.namespace for excess in above}))

@@ -16,7 +16,7 @@ from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Signature, signature
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.types import Decision, LockPreemption, Placed
+from sharing_affinity.engine.types import Decision, Placed
 
 _NOW: Final = 0.0
 ANY_POD: Final = parse_pod(
@@ -46,7 +46,7 @@ class Trial:
 
     def __init__(self, inventory: Inventory, drivers: Collection[str], more: Callable[[], bool]) -> None:
         options = replace(inventory.options, fence_settle=0.0, bind_wait=0.0, ranked=False)
-        self.state = state = ClusterState(replace(options, lock_preemption=LockPreemption.OFF))
+        self.state = state = ClusterState(options)
         self._placer, self._evaluations = Placer(state), Evaluations(state)
         self._drivers, self._more, self._serial = drivers, more, count()
         self._reach: dict[Signature, Reach] = {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
 
@@ -12,29 +12,24 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement import ordinary
-from sharing_affinity.engine.placement.candidates import affinity_problem, has_spare_devices, matching_devices
+from sharing_affinity.engine.placement.candidates import affinity_problem, has_spare_devices
 from sharing_affinity.engine.placement.diagnosis import judge_node
 from sharing_affinity.engine.placement.headroom import headroom_of
 from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.reservations.view import Override, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.kept import KeptFrom
-from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NodeVerdict
-from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Unit, Victims
 
-IsClosed = Callable[[DeviceId], object]
-"""Whether a device is kept for another pod."""
+IsExcluded = Callable[[DeviceId], object]
 
 
 class Attempt(NodeFit):
-    """By default, the plans of other pods say which devices are closed.
-
-    Only decisions pass ``kept``. Planners do not, because they must not disturb pods for so short a wait.
-    """
+    """``view`` has the reservations, by default all at the time ``now``."""
 
     def __init__(
         self,
@@ -42,20 +37,20 @@ class Attempt(NodeFit):
         reader: ClaimReader,
         pod_claims: PodClaims,
         now: float,
-        is_closed: IsClosed | None = None,
+        view: View | None = None,
+        is_excluded: IsExcluded | None = None,
         population: Population | None = None,
-        kept: KeptFrom | None = None,
     ) -> None:
-        pod, self.is_closed, self._kept_from = pod_claims.pod, is_closed, kept
+        pod, self.is_excluded = pod_claims.pod, is_excluded
         super().__init__(pod, population or state.population, state.allocations(pod_claims.allocated))
         self.state, self.reader, self.pod_claims, self.now = state, reader, pod_claims, now
-        if is_closed is None and state.plans.by_device:
-            self.is_closed = lambda device: state.plans.keeping_out(pod, device, now)
+        self.view = view or View(state.reservations, pod, now)
         self._has_history = bool(state.node_backoff.of(pod)) or any(
             claim.meta.uid in state.node_backoff.cleared or state.tied_to(claim, pod.key)
             for claim in pod_claims.ours
         )
-        self.headroom = headroom_of(state, pod_claims, kept) if state.lock_limits else None
+        self.headroom = headroom_of(state, pod_claims, self.view) if state.lock_limits else None
+        self._only_limited = False
         self._budget = Budget(len(state.nodes))
         self.verdicts: dict[str, NodeVerdict] = {}
         self.retry: list[float] = []
@@ -64,15 +59,28 @@ class Attempt(NodeFit):
         self.ordinary: dict[str, Solution] = {}
         """By node, what kube-scheduler would allocate for the pod's other claims."""
 
-    def again(self, is_closed: IsClosed | None = None, population: Population | None = None) -> Attempt:
-        """A new attempt for the pod, in the state as it is now."""
-        kept = self._kept_from
-        return Attempt(self.state, self.reader, self.pod_claims, self.now, is_closed, population, kept)
+    def again(self, population: Population | None = None) -> Attempt:
+        """Begin a new attempt for the pod, in the state as it is now."""
+        return self._with(self.view, self.is_excluded, population)
+
+    def excluding(self, is_excluded: IsExcluded) -> Attempt:
+        """Begin a new attempt on fewer devices. Reserved and excluded devices stay closed."""
+        before = self.is_excluded
+        fewer = self._with(self.view, lambda one: is_excluded(one) or (before is not None and before(one)))
+        fewer.ordinary = self.ordinary  # callers know only the first attempt
+        return fewer
+
+    def overriding(self, override: Override) -> Attempt:
+        """Begin a new attempt that may take what the named reservations have."""
+        return self._with(self.view.overriding(override), self.is_excluded)
+
+    def _with(self, view: View, is_excluded: IsExcluded | None, pods: Population | None = None) -> Attempt:
+        return Attempt(self.state, self.reader, self.pod_claims, self.now, view, is_excluded, pods)
 
     def retry_at(self) -> float | None:
         """When time alone may change the verdict on a node that was tried."""
-        kept = self._kept_from.retry_at if self._kept_from is not None else None
-        return min((time for time in (*self.retry, kept or 0.0) if time > self.now), default=None)
+        times = (*self.retry, self.view.retry_at or 0.0)
+        return min((time for time in times if time > self.now), default=None)
 
     def fits(self, node: Node) -> bool:
         """Whether the pod can run on a node now, devices aside."""
@@ -121,17 +129,15 @@ class Attempt(NodeFit):
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
             claims, spare = self.pod_claims, bool(self.pod_claims.preferred) and self.spare
-            problem = affinity_problem(state, self.reader, claims, node, self.now, self.is_closed, spare)
-            shares: list[tuple[DeviceId, Hold]] = []
-            if (kept := self._kept_from) is not None:
-                devices = matching_devices(problem)
-                shares += kept.holds(devices)
-                problem = problem._replace(closed={*problem.closed, *filter(kept.is_closed, devices)})
-            if not (shares or state.plans.moves.active):
-                return self._solve(node, problem)
+            problem = affinity_problem(state, self.reader, claims, node, self.now, self.is_excluded, spare)
+            if not state.reservations.by_device:
+                return self._solve(problem) or self._refuse(node, problem, {})
+            closed, shares, reasons = self.view.restrict(problem)
+            problem = problem._replace(closed=closed.union(problem.closed))
             with WhatIf(state) as world:
-                world.keep_shares(self._kept, shares)
-                return self._solve(node, problem)
+                world.keep_shares(shares)
+                solution = self._solve(problem)
+            return solution or self._refuse(node, problem, reasons)
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
             return None
@@ -140,30 +146,26 @@ class Attempt(NodeFit):
     def spare(self) -> bool:
         return has_spare_devices(self.state, self.pod_claims)
 
-    @cached_property
-    def _kept(self) -> list[Move]:
-        return self.state.plans.moves.kept_from(self.pod)
+    def _solve(self, problem: Problem) -> Solution | None:
+        solution, headroom = self._budget.search(problem, self.state.ledger), self.headroom
+        self._only_limited = bool(
+            solution and solution.new_locks and headroom and headroom.is_exceeded_by(solution)
+        )
+        if headroom is None or not self._only_limited:
+            return solution
+        with suppress(NodeError):  # also if the search is given up, the limit is the reason
+            if not headroom.rules_out(problem):
+                return self._budget.search(problem._replace(headroom=headroom.left), self.state.ledger)
+        return None
 
-    def _solve(self, node: Node, problem: Problem) -> Solution | None:
-        if (solution := self._budget.search(problem, self.state.ledger)) is None:
-            self._refuse(node, problem, fits_without_limit=False)
-        elif solution.new_locks and (headroom := self.headroom) and headroom.is_exceeded_by(solution):
-            with suppress(NodeError):  # also if the search is given up, the limit is the reason
-                limited = problem._replace(headroom=headroom.left)
-                if not headroom.rules_out(problem) and (
-                    other := self._budget.search(limited, self.state.ledger)
-                ):
-                    return other
-            self._refuse(node, problem, fits_without_limit=True)
-            return None
-        return solution
-
-    def _refuse(self, node: Node, problem: Problem, *, fits_without_limit: bool) -> None:
+    def _refuse(self, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding]) -> Solution | None:
+        """Note why the last search has failed."""
         self.retry.extend(problem.unsettled.values())
-        verdict = judge_node(self.state, node, problem)
+        verdict = judge_node(self.state, node, problem, reserved)
         if self.headroom is not None:
-            verdict = self.headroom.blamed(verdict, fits_without=fits_without_limit)
+            verdict = self.headroom.blamed(verdict, fits_without=self._only_limited)
         self.verdicts[node.name] = verdict
+        return None
 
     def _search_ordinary(self, node: Node) -> None:
         others = self.pod_claims.others

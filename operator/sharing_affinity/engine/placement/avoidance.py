@@ -18,7 +18,6 @@ from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.engine.placement import packing
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.node_lists import Narrowed
 from sharing_affinity.engine.placement.node_order import Choice, Supply
 from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.node_index import is_used_up
@@ -43,16 +42,14 @@ class Avoidance:
     def __init__(self, attempt: Attempt, first: Winner) -> None:
         self._state, self._before, self._first = attempt.state, attempt, first
         self._is_avoided = cache(partial(starts_no_pod, attempt.state, now=attempt.now))
-        is_avoided, closed = self._is_avoided, attempt.is_closed
-        self.attempt = attempt.again(lambda one: is_avoided(one) or (closed is not None and closed(one)))
+        self.attempt = attempt.excluding(self._is_avoided)
 
     def narrowed(self, choice: Choice) -> Choice:
         """Take the avoided devices out of the packed nodes, from which the sample draws first."""
         return choice._replace(supplies=[[self._narrowed(way) for way in ways] for ways in choice.supplies])
 
     def _narrowed(self, way: Supply) -> Supply:
-        passes = cache(partial(self._may_join, cast("Collection[object]", way.lock)))
-        return way._replace(packed=Narrowed(way.packed, passes), liked=Narrowed(way.liked, passes))
+        return way.narrowed(cache(partial(self._may_join, cast("Collection[object]", way.lock))))
 
     def _may_join(self, locks: Collection[object], name: str) -> bool:
         """Whether a node has a device with one of these locks and some room, on which pods start."""
@@ -69,12 +66,10 @@ class Avoidance:
 
     def accept(self, winner: Winner) -> Winner | None:
         """Return the winner of the second attempt, unless rule 4 refuses it."""
-        state, name = self._state, winner.node.name
+        state = self._state
         suspected = map(self._is_suspected, packing.newly_locked(state, winner.solution))
         if not packing.keeps_reserve(state, self._before.pod, winner.solution) and any(suspected):
             return None
-        if name in self.attempt.ordinary:  # callers know only the first attempt
-            self._before.ordinary[name] = self.attempt.ordinary[name]
         return winner._replace(avoided=self._first.node.name)
 
     def _is_suspected(self, chosen: Chosen) -> bool:

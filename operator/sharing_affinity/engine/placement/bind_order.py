@@ -21,12 +21,16 @@ from sharing_affinity.nodes import namespaces_around
 def wait(attempt: Attempt, node: Node) -> NotServed | None:
     """Return the answer for a pod that has to wait. A group is bound together, so its pods never wait."""
     state, pod = attempt.state, attempt.pod
-    if not attempt.neighbours.matter or not (state.options.bind_wait or state.plans.by_pod) or pod.group:
+    if (
+        not attempt.neighbours.matter
+        or not (state.options.bind_wait or state.reservations.by_waiter)
+        or pod.group
+    ):
         return None
     deadlines: list[float] = []
 
     def is_binding(key: PodKey) -> bool:
-        if state.plans.evicts_for(state.pods[key]) and not state.is_served(state.pods[key]):
+        if state.reservations.awaits_victims(state.pods[key]) and not state.is_served(state.pods[key]):
             deadlines.append(inf)  # its bind, or the end of its plan, gives a hint
             return True
         if not state.options.bind_wait:

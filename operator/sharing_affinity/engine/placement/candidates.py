@@ -38,7 +38,7 @@ def affinity_problem(
     pod_claims: PodClaims,
     node: Node,
     now: float,
-    is_closed: Callable[[DeviceId], object] | None = None,
+    is_excluded: Callable[[DeviceId], object] | None = None,
     spare: bool | None = None,
 ) -> Problem:
     """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged.
@@ -63,7 +63,7 @@ def affinity_problem(
         {c.id: at for leaf in doubtful for c in leaf.candidates if (at := settles_at(c.id)) > now},
         state.options.kubernetes_version,
         node.features,
-        {c.id for leaf in holding for c in leaf.candidates if is_closed(c.id)} if is_closed else (),
+        {c.id for leaf in holding for c in leaf.candidates if is_excluded(c.id)} if is_excluded else (),
         pod_claims.preferred,
         has_spare_devices(state, pod_claims) if spare is None else spare,
     )

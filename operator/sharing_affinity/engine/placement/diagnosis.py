@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
 from sharing_affinity.allocator.capacity import CapacityError
@@ -14,12 +14,14 @@ from sharing_affinity.api.keys import NAMESPACE_KEY, render
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
 from sharing_affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
-from sharing_affinity.locks import LockState
+from sharing_affinity.locks import DeviceId, LockState
 from sharing_affinity.pools import REMEDIES, PoolState
 
 
-def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict:
-    """The verdict on a node whose device search found nothing."""
+def judge_node(
+    state: ClusterState, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding]
+) -> NodeVerdict:
+    """The verdict on a node whose device search found nothing. ``reserved`` has reservations as reasons."""
     if (never := impossible_constraint(problem)) is not None:
         wanted = [leaf for claim in problem.requests for leaves in claim for leaf in leaves]
         away = _withdrawn(state, node, wanted)
@@ -40,7 +42,7 @@ def judge_node(state: ClusterState, node: Node, problem: Problem) -> NodeVerdict
             for candidate in leaf.candidates:
                 known = verdicts.get(candidate.id)
                 if known is None or (known.cause is Cause.TOGETHER and problem.claims[leaf.claim].only_joins):
-                    verdicts[candidate.id] = _reason(state, leaf, candidate, problem)
+                    verdicts[candidate.id] = _reason(state, leaf, candidate, problem, reserved)
     devices = (*(DeviceVerdict(*device, reason) for device, reason in verdicts.items()), *withdrawn)
     if unmatched is not None:
         return NodeVerdict(node.name, unmatched, devices)
@@ -90,7 +92,13 @@ def _unusable_pool(state: ClusterState, node: Node, leaves: Iterable[Leaf]) -> F
     return None
 
 
-def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem) -> Finding:
+def _reason(
+    state: ClusterState,
+    leaf: Leaf,
+    candidate: Candidate,
+    problem: Problem,
+    reserved: Mapping[DeviceId, Finding],
+) -> Finding:
     """The first check that the device fails."""
     occupancy = state.ledger.occupancy(candidate.id)
     device, admin = candidate.entry.device, leaf.spec.admin
@@ -110,16 +118,17 @@ def _reason(state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Prob
     if problem.lacks_feature_for(candidate):
         return Cause.NODE_OPERATIONS()
     if candidate.pool.affinity and not admin:
-        reason = _affinity_reason(state, leaf, candidate, problem)
-        if reason is not None:
+        if (reason := _affinity_reason(state, leaf, candidate, problem)) is not None:
             return reason
+        if candidate.id in problem.closed:
+            return reserved.get(candidate.id) or Cause.KEPT_OUT()
     if not admin and (short := capacity.fits(demand.amounts, device.capacity, occupancy.consumed)):
         return Cause.NO_CAPACITY(capacity=short)
     for taint in candidate.entry.taints:
         tolerated = any(t.tolerates(taint) for t in leaf.spec.tolerations)
         if taint.blocks_operator and not tolerated:
             return Cause.DEVICE_TAINT(taint=taint.key)
-    return Cause.TOGETHER()
+    return reserved.get(candidate.id) or Cause.TOGETHER()
 
 
 def _may_be_set(problem: Problem, candidate: Candidate, extraction: Extracted) -> bool:
@@ -156,14 +165,4 @@ def _affinity_reason(
             differing = NAMESPACE_KEY if foreign else ", ".join(sorted(keys))
             cause = Cause.NO_LOCK if joins else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
-    if candidate.id in problem.unsettled:
-        return Cause.TAINTED_LATELY()
-    if candidate.id in problem.closed:
-        plan = state.plans.by_device.get(candidate.id)
-        if plan is None and candidate.id in state.kept.by_device:
-            return Cause.KEPT_FOR_SUCCESSORS()
-        waits = f"pod {'/'.join(plan.waiter.key)} waits for it" if plan else "a pod waits for its counters"
-        if plan is not None and plan.content.has_failed:
-            waits = "the replacement of a moved pod may return to it"
-        return Cause.KEPT_OUT(values=waits)
-    return None
+    return Cause.TAINTED_LATELY() if candidate.id in problem.unsettled else None

@@ -2,15 +2,14 @@
 
 1. Each device on which the namespace has a claim counts, whoever set its lock. So the count does not change
    when other namespaces leave, and it tells nothing about them.
-2. A device also counts while it is promised to another pod of the namespace: holders are evicted for that
-   pod, or the device is kept for the successors of a workload.
+2. A device also counts while it is reserved for another pod of the namespace (:mod:`reservations`).
 3. Joining a lock needs no headroom, so a namespace can be above its limit.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sized
+from collections.abc import Collection, Iterator, Sized
 from dataclasses import replace
 from math import inf
 from typing import Final
@@ -20,9 +19,8 @@ from sharing_affinity.allocator.new_locks import fewest_new_locks
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.kept import KeptFrom
-from sharing_affinity.engine.state.plans import Plan, rank
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import Pool
@@ -41,7 +39,7 @@ def limit_on(state: ClusterState, namespace: str, driver: str, extractors: Sized
     )
 
 
-def headroom_of(state: ClusterState, pod_claims: PodClaims, kept: KeptFrom | None = None) -> Headroom | None:
+def headroom_of(state: ClusterState, pod_claims: PodClaims, view: View) -> Headroom | None:
     """None: the pod's namespace has no limit for any device that the pod may lock."""
     limits, namespace = {}, pod_claims.pod.meta.namespace
     for way in pod_claims.holding():
@@ -49,16 +47,16 @@ def headroom_of(state: ClusterState, pod_claims: PodClaims, kept: KeptFrom | Non
             for driver, extractors in matches.sets:
                 if (limit := limit_on(state, namespace, driver, extractors)) is not None:
                     limits[driver] = limit
-    return Headroom(state, pod_claims, limits, kept) if limits else None
+    return Headroom(state, pod_claims, limits, view) if limits else None
 
 
 class Headroom:
     """``limits`` are by driver. All answers follow the state, also in a `WhatIf`."""
 
     def __init__(
-        self, state: ClusterState, pod_claims: PodClaims, limits: dict[str, int], kept: KeptFrom | None
+        self, state: ClusterState, pod_claims: PodClaims, limits: dict[str, int], view: View
     ) -> None:
-        self._state, self._pod_claims, self._pod, self._kept = state, pod_claims, pod_claims.pod, kept
+        self._state, self._pod_claims, self._pod, self._view = state, pod_claims, pod_claims.pod, view
         self.limits = limits
 
     def held(self, driver: str) -> Collection[DeviceId]:
@@ -75,7 +73,7 @@ class Headroom:
 
     def left(self, driver: str) -> float:
         """The clean devices that the pod may lock."""
-        return max(self.limits[driver] - self._count(driver), 0) if driver in self.limits else inf
+        return max(self._view.headroom(driver), 0) if driver in self.limits else inf
 
     def is_exceeded_by(self, solution: Solution) -> bool:
         devices = {one.candidate.id for results in solution.results for one in results if one.keys}
@@ -84,41 +82,8 @@ class Headroom:
 
     def keeps_reserve(self, driver: str, taken: int) -> bool:
         """Whether as much of the limit stays unused as of the clean devices, after ``taken`` more."""
-        limit = self.limits[driver]
-        return limit - len(self.held(driver)) - taken >= limit * self._state.options.clean_reserve
-
-    def _count(self, driver: str) -> int:
-        return len(self.held(driver)) + len(self._promised(driver))
-
-    def _promised(self, driver: str) -> set[DeviceId]:
-        devices = [*self._kept.of_namespace] if self._kept is not None else []
-        for plan in self._plans():
-            if plan.content.victims and plan.waiter.priority >= self._pod.priority:
-                devices += plan.content.devices
-        return {device for device in devices if device[0] == driver and self.is_further(device)}
-
-    # --- plans ---
-
-    def _plans(self) -> Iterator[Plan]:
-        """The plans for other pods of the namespace."""
-        own = self._pod.key
-        for key, plan in self._state.plans.by_pod.items():
-            if key[0] == own[0] and key != own and not self._state.is_served(plan.waiter):
-                yield plan
-
-    def allows_plan(self, devices: Iterable[DeviceId] = ()) -> bool:
-        """Whether the namespace is below its limits, and stays within them with these devices. Plans that
-        evict count, and closings for pods that are ahead."""
-        ahead = (p for p in self._plans() if p.content.victims or rank(p.waiter) < rank(self._pod))
-        planned = {device for plan in ahead for device in plan.content.devices}
-        before, after = (
-            Counter(device[0] for device in some if self.is_further(device))
-            for some in (planned, planned.union(devices))
-        )
-        return all(
-            len(self.held(driver)) + max(before[driver] + 1, after[driver]) <= limit
-            for driver, limit in self.limits.items()
-        )
+        unused = self._state.reservations.headroom(driver, self._pod.meta.namespace) - taken
+        return unused >= self.limits[driver] * self._state.options.clean_reserve
 
     # --- refusals ---
 
@@ -139,7 +104,8 @@ class Headroom:
         return any(count > self.left(driver) for driver, count in needed.items())
 
     def finding(self, driver: str) -> Finding:
-        return Cause.LOCK_LIMIT(driver=driver, limit=self.limits[driver], held=self._count(driver))
+        limit = self.limits[driver]
+        return Cause.LOCK_LIMIT(driver=driver, limit=limit, held=int(limit - self._view.headroom(driver)))
 
     def blamed(self, verdict: NodeVerdict, *, fits_without: bool) -> NodeVerdict:
         """Name the limit if the pod ``fits_without`` it, or if a clean device would not help."""
@@ -162,4 +128,4 @@ class Headroom:
     def awaited(self) -> Iterator[hints.Hint]:
         """The count cannot fall while all devices that count now still do."""
         for driver in self.short():
-            yield from map(hints.left, (*self.held(driver), *self._promised(driver)))
+            yield from map(hints.left, (*self.held(driver), *self._view.promised(driver)))

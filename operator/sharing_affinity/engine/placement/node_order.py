@@ -20,7 +20,7 @@ from sharing_affinity.api import Claim, Device, KeyMap, Node, Pod, ResourceSlice
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
 from sharing_affinity.engine.placement.headroom import limit_on
-from sharing_affinity.engine.placement.node_lists import Fitting, Names, Tier
+from sharing_affinity.engine.placement.node_lists import Fitting, Names, Narrowed, Tier
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches
@@ -49,6 +49,10 @@ class Supply(NamedTuple):
     preferred_keys: int = 0
     is_limited: bool = False
     """Whether a lock limit applies to all devices of the request."""
+
+    def narrowed(self, passes: Callable[[str], bool]) -> Supply:
+        """Leave out the packed nodes that do not pass, because the sample draws from them first."""
+        return self._replace(packed=Narrowed(self.packed, passes), liked=Narrowed(self.liked, passes))
 
 
 class Choice(NamedTuple):
@@ -176,12 +180,12 @@ def _supply(
 
 def _within_limits(state: ClusterState, namespace: str, alternative: Alternative, supply: Supply) -> Supply:
     """Leave out the nodes without a compatible lock, if the namespace may not lock enough devices."""
-    left = 0
+    left = 0.0
     for matches in alternative.matches:
         for driver, extractors in matches.sets:
-            if (limit := limit_on(state, namespace, driver, extractors)) is None:
+            if limit_on(state, namespace, driver, extractors) is None:
                 return supply
-            left += max(limit - len(state.ledger.held_by(driver, namespace)), 0)
+            left += max(state.reservations.headroom(driver, namespace), 0)
     if left >= supply.devices:
         return supply._replace(is_limited=True)
     return supply._replace(is_limited=True, open=Tier((), None), only_joins=True)

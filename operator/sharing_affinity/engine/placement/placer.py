@@ -34,10 +34,10 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.queue.extraction_queue import Awaited
+from sharing_affinity.engine.reservations.table import Place
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
-from sharing_affinity.engine.state.kept import KeptFrom
-from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import (
     ClaimWrite,
@@ -91,26 +91,31 @@ class Placer:
             if not isinstance(pod_claims, PodClaims):
                 return pod_claims
             with WhatIf(self._state) as world:
-                self._make_way(pod_claims.pod, world)
-                return self._decide(pod_claims, now, new_uuid, detail)
+                view = self._make_way(pod_claims.pod, world, now)
+                return self._decide(pod_claims, view, new_uuid, detail)
         except NotReady as pending:
             return Unplaced(Reason.EXTRACTION_PENDING, hints=frozenset({pending.hint}))
         except TooManySignatures:
             return Unplaced(Reason.UNSUPPORTED, Cause.TOO_MANY_SELECTORS())
 
-    def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T]) -> T | None:
-        """Call ``work`` if a pod waits for the operator, and its keys have no error. Raises `NotReady`."""
-        with suppress(Abort, TooManySignatures), WhatIf(self._state) as world:
+    def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
+        """Call ``work`` if a pod waits for the operator, and its keys have no error. Raises `NotReady`.
+
+        With ``soon``, devices have settled and cool-downs are over. The reservations are those of ``now``.
+        """
+        state = self._state
+        with suppress(Abort, TooManySignatures), WhatIf(state) as world:
             pod_claims = self.reader.open(key)
             if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
-                self._make_way(pod_claims.pod, world)
-                return work(Attempt(self._state, self.reader, pod_claims, now))
+                view = self._make_way(pod_claims.pod, world, now)
+                return work(Attempt(state, self.reader, pod_claims, state.soon(now) if soon else now, view))
         return None
 
-    def _make_way(self, pod: Pod, world: WhatIf) -> None:
+    def _make_way(self, pod: Pod, world: WhatIf, now: float) -> View:
         world.count(pod, "")  # the pod is not its own neighbour
-        if (moves := self._state.plans.moves).active:
-            world.keep_room(moves.kept_from(pod))
+        view = View(self._state.reservations, pod, now)
+        world.keep_room(view.places)
+        return view
 
     def supposed(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
         """A pod as if these claims were not allocated. None: the operator would not place it. Raises
@@ -130,16 +135,16 @@ class Placer:
         return None
 
     def _decide(
-        self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int
+        self, pod_claims: PodClaims, view: View, new_uuid: Callable[[], str], detail: int
     ) -> Decision:
-        problem = self._extraction_problem(pod_claims)
+        problem, now = self._extraction_problem(pod_claims), view.now
         if any(map(self._state.is_unsettled, pod_claims.ours)):
             # The keys are extracted already, so the pod is not delayed further once the write is settled.
             return NotServed(Reason.WAITING, Cause.UNSETTLED())
         decision = (
             problem
-            or self._prefer_ordinary(pod_claims, now, new_uuid)
-            or self._place(pod_claims, now, new_uuid, detail)
+            or self._prefer_ordinary(pod_claims, view, new_uuid)
+            or self._place(pod_claims, view, new_uuid, detail)
         )
         if isinstance(decision, Unplaced) and hand_over.can_serve(
             self._state, self.reader, pod_claims, now, last_hope=True
@@ -214,7 +219,7 @@ class Placer:
         with WhatIf(state) as world:
             world.count(pod := state.pods[key], "")
             for other in tuple(state.usage.load(node.name).pods.values()):
-                if state.plans.evicts_for(other) and not state.is_served(other):
+                if state.reservations.awaits_victims(other) and not state.is_served(other):
                     world.count(other, "")  # kube-scheduler does not know of a plan
             attempt = Attempt(state, self.reader, PodClaims(pod, allocated=tuple(state.claims_of(pod))), inf)
             with suppress(NotReady):  # only devices for extended resources are searched
@@ -224,18 +229,17 @@ class Placer:
 
     # --- placing --------------------------------------------------------------------------------------------
 
-    def _place(self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int) -> Decision:
-        state, pod = self._state, pod_claims.pod
-        heeds = state.kept.by_device and not pod.node_name and state.plans.moves.place_of(pod) is None
-        kept = KeptFrom(state.kept, pod, now) if heeds else None
-        attempt = Attempt(state, self.reader, pod_claims, now, kept=kept)
+    def _place(self, pod_claims: PodClaims, view: View, new_uuid: Callable[[], str], detail: int) -> Decision:
+        state, pod, now = self._state, pod_claims.pod, view.now
+        attempt = Attempt(state, self.reader, pod_claims, now, view)
         if pod.node_name:
             return self._repair(attempt, new_uuid)
         if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
             return Unplaced(Reason.NO_NODE, problem, hints=state.storage.awaited(attempt.pod, problem))
-        if (place := state.plans.moves.place_of(attempt.pod)) is not None:
-            decision = self._replace(attempt, place.moves, new_uuid)
-            if place.binding or isinstance(decision, Placed):
+        if state.reservations.with_places and (own := view.own_places()) is not None:
+            places, is_binding = own
+            decision = self._take_place(attempt, places, new_uuid)
+            if is_binding or isinstance(decision, Placed):
                 return decision
         choice = choose(state, self.reader, pod_claims)
         try:
@@ -258,11 +262,11 @@ class Placer:
             placed = replace(placed, ranking=node_choice.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
 
-    def _replace(self, attempt: Attempt, places: Sequence[Move], new_uuid: Callable[[], str]) -> Decision:
-        """Give the replacement of a moved pod the room that is kept for it."""
-        devices = {device for move in places for device, _ in move.holds}
-        attempt = attempt.again(lambda device: device not in devices)
-        for node in filter(None, (self._state.nodes.get(move.node) for move in places)):
+    def _take_place(self, attempt: Attempt, places: Sequence[Place], new_uuid: Callable[[], str]) -> Decision:
+        """Give a pod the place that is reserved for it."""
+        devices = {device for place in places for device, _ in place.holds}
+        attempt = attempt.excluding(lambda device: device not in devices)
+        for node in filter(None, (self._state.nodes.get(place.node) for place in places)):
             with suppress(Abort):
                 if attempt.fits(node) and (solution := attempt.search(node)) is not None:
                     waiting = bind_order.wait(attempt, node)
@@ -296,14 +300,14 @@ class Placer:
         return Excluded(conflicts, no_keys)
 
     def _prefer_ordinary(
-        self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str]
+        self, pod_claims: PodClaims, view: View, new_uuid: Callable[[], str]
     ) -> Decision | None:
         """Decide without the claims that ask for ordinary devices first, if these are free."""
-        fewer = hand_over.ordinary_first(pod_claims)
+        fewer, now = hand_over.ordinary_first(pod_claims), view.now
         if fewer is None or pod_claims.pod.node_name:
             return None
         if fewer.ours:
-            decision = self._place(fewer, now, new_uuid, 0)
+            decision = self._place(fewer, view, new_uuid, 0)
             preempts = isinstance(decision, Placed) and decision.victims
             return None if preempts or isinstance(decision, Unplaced) else decision
         if hand_over.has_declined(self._state, pod_claims, now):

@@ -145,7 +145,7 @@ class ClaimReader:
         if finding is not None and finding.cause in _ABSENT:
             return Unplaced(Reason.NO_NODE, finding)
         unpublished = finding is not None and finding.cause is Cause.NOTHING_PUBLISHED
-        if unpublished and not pod.node_name and (awaited := self._awaited_group(open_claims)):
+        if unpublished and not pod.node_name and (awaited := self._awaited_class(open_claims)):
             return Unplaced(Reason.NO_NODE, awaited, hints=frozenset({hints.ORDINARY_POOLS}))
         return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
 
@@ -170,14 +170,14 @@ class ClaimReader:
         requests = (ways for claim in claims for ways in self._wishes(0, claim))
         return any(map(_is_behind_fence, requests)) or self._extended_problem(pod) is not None
 
-    def _awaited_group(self, claims: Iterable[Claim]) -> Finding | None:
-        """Find a request without any device, whose DeviceClass a node group names."""
+    def _awaited_class(self, claims: Iterable[Claim]) -> Finding | None:
+        """Find a request without any device, whose DeviceClass is about to get devices."""
+        awaited = self._state.awaited_classes
         for ways in (ways for claim in claims for ways in self._wishes(0, claim)):
             if not any(matches.affinity or matches.stock for way in ways for matches in way.matches):
-                for name, group in sorted(self._state.node_groups.items()):
-                    for way in ways:
-                        if way.matches and way.spec.device_class in group.device_classes:
-                            return Cause.NO_GROUP_DEVICE(device_class=way.spec.device_class, group=name)
+                for way in ways:
+                    if way.matches and way.spec.device_class in awaited:
+                        return awaited[way.spec.device_class]
         return None
 
     def unfenced(self, claims: Iterable[Claim]) -> Finding | None:

@@ -115,6 +115,6 @@ def awaited(attempt: Attempt) -> Hints:
                 if joins or pool.driver in short:
                     found.add(hints.locked(pool.driver, keys.keys))
                 # A closed device that opens again gives this hint too.
-                if not joins or attempt.is_closed is not None:
+                if not joins or state.reservations.by_device:
                     found.add(hints.unlocked(pool.driver))
     return frozenset(found)

@@ -5,6 +5,9 @@ A pod that fits on the devices of its namespace takes a further one only if
 1. the reserve stays unused: the same part of the limit as of the clean devices, and
 2. the rest is enough for the namespace's pending pods (:mod:`demand`).
 
+A pod of a restarting workload stays on the devices of its namespace and its reserved ones, if it fits there
+and the limit covers no others. Otherwise its siblings could not lock theirs again.
+
 This outranks all that a pod only prefers. It changes no alternative of firstAvailable, and sends no pod to a
 device on which no pod starts.
 """
@@ -12,7 +15,7 @@ device on which no pod starts.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import cache
 
 from sharing_affinity.allocator import Solution
@@ -24,12 +27,19 @@ from sharing_affinity.engine.placement.demand import Demand
 from sharing_affinity.engine.placement.headroom import Headroom
 from sharing_affinity.engine.placement.node_lists import Narrowed, Tier
 from sharing_affinity.engine.placement.node_order import Choice, Supply
+from sharing_affinity.locks import DeviceId
 
 Best = Callable[[Attempt, Choice], Winner | None]
 
 
 def thrifty(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:
     """Choose a node with ``best``, by the rules above."""
+    own, left = attempt.view.own_devices(), attempt.view.headroom
+    is_tight = own and any(
+        left(d, (one for one in own if one[0] == d)) < headroom.wanted for d in headroom.limits
+    )
+    if is_tight and (winner := _on_held_devices(attempt, headroom, choice, best, own)):
+        return winner
     if not any(map(headroom.held, headroom.limits)):
         return best(attempt, choice)
     if _would_spread_in_vain(attempt, headroom, choice):
@@ -68,27 +78,27 @@ def is_affordable(attempt: Attempt, headroom: Headroom, solution: Solution) -> b
     )
 
 
-def _on_held_devices(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:
-    state, closed = attempt.state, attempt.is_closed
+def _on_held_devices(
+    attempt: Attempt, headroom: Headroom, choice: Choice, best: Best, reserved: Collection[DeviceId] = ()
+) -> Winner | None:
+    state, reserved_in = attempt.state, {device[:2] for device in reserved}
 
     @cache
     def has_held(name: str) -> bool:
         pools = state.pool_cache.node_pools(state.nodes[name]) if name in state.nodes else ()
-        return any(headroom.held_in(one.pool) for one in pools)
+        return any(one.pool.id in reserved_in or headroom.held_in(one.pool) for one in pools)
 
     def narrowed(way: Supply) -> Supply:
-        packed, liked = Narrowed(way.packed, has_held), Narrowed(way.liked, has_held)
-        return way._replace(packed=packed, liked=liked, open=Tier((), None))
+        return way.narrowed(has_held)._replace(
+            open=Narrowed(way.open, has_held) if reserved else Tier((), None)
+        )
 
     supplies = [[narrowed(way) if way.is_limited else way for way in ways] for ways in choice.supplies]
     choice = choice._replace(supplies=supplies)
-    if joining := next((ways for ways in supplies if all(way.is_limited for way in ways)), None):
+    joining = next((ways for ways in supplies if all(way.is_limited for way in ways)), None)
+    if joining and not reserved:
         if not any(way.packed for way in joining):
             return None
         choice = choice._replace(packed=tuple(way.packed for way in joining), open=())
-    again = attempt.again(lambda one: headroom.is_further(one) or (closed is not None and closed(one)))
-    winner = best(again, choice)
-    if winner is None or is_to_avoid(attempt, winner.solution):
-        return None
-    attempt.ordinary |= again.ordinary  # callers know only the first attempt
-    return winner
+    winner = best(attempt.excluding(lambda one: headroom.is_further(one) and one not in reserved), choice)
+    return None if winner is None or is_to_avoid(attempt, winner.solution) else winner

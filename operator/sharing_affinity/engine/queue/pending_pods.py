@@ -22,6 +22,7 @@ Rules:
    numbers of nodes change all the time. Free amounts alone change an answer only every five minutes.
 8. A new leader needs long to try thousands of pods. After a moment, pods that have come since its start get
    every second turn of the new pods, whatever the priorities.
+9. A pod can be given an earlier age (`backdate`). All turns can be held back for a moment to find that out.
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
@@ -150,6 +151,8 @@ class PendingPods:
         self._streak = 0
         self._serial = 0
         """Breaks ties in heaps, because groups cannot be compared."""
+        self._backdated: dict[PodKey, str] = {}
+        self.held_until = float("-inf")
         self.revision = 0
         """Grows when a pod joins or leaves those that found no node."""
 
@@ -158,14 +161,20 @@ class PendingPods:
     def put(self, pod: Pod) -> None:
         """Add a pod as new, or make it new again after a change."""
         self._leave_group(pod.key)
-        place = (-pod.priority, pod.meta.created, pod.key)
+        place = (-pod.priority, self._backdated.get(pod.key, pod.meta.created), pod.key)
         if pod.key in self._new and self._places[pod.key] == place:
             return
         self._places[pod.key] = place
         self._make_new(pod.key)
 
+    def backdate(self, pod: Pod, created: str) -> None:
+        """Sort a pod as if it had this creationTimestamp."""
+        self._backdated[pod.key] = created
+        self.put(pod)
+
     def drop(self, key: PodKey) -> None:
         """Remove a pod."""
+        self._backdated.pop(key, None)
         self._places.pop(key, None)
         self._new.pop(key, None)
         self._backlog.discard(key)
@@ -213,7 +222,7 @@ class PendingPods:
         """Return the next pod to try, or ``None`` if none is due."""
         self._collect_due(now)
         new, ready = self._first_new(self._new_order), self._first_ready()
-        if new is None and ready is None:
+        if (new is None and ready is None) or now < self.held_until:
             return None
         if new is None or ready is None:
             self._streak = 0
@@ -236,7 +245,7 @@ class PendingPods:
     def next_at(self) -> float:
         """When the next pod is due without any event."""
         if self._new or self._ready:
-            return float("-inf")
+            return self.held_until
         return min(heap[0][0] if heap else float("inf") for heap in (self._woken, self._timers))
 
     def standing(self, likeness: Hashable) -> Parking | None:
@@ -350,6 +359,7 @@ class PendingPods:
 
     def hurry(self) -> None:
         """End all back-offs, for callers whose time stands still."""
+        self.held_until = float("-inf")
         for _, _, group in self._woken:
             self._make_ready(group)
         self._woken.clear()

@@ -115,6 +115,7 @@ def _device(
             key=lambda h: (is_rightful(h), h.namespace, h.claim, h.uid, h.request, h.share_id),
         )
     )
+    owners = (one.owner for one in cluster.reservations.by_device.get(device, ()))
     return DeviceLock(
         device=device[2],
         state=state,
@@ -122,7 +123,7 @@ def _device(
         holders=holders,
         capacity=_capacity(occupancy, totals),
         reason=reason,
-        closed_for=plan.waiter.key if (plan := cluster.plans.by_device.get(device)) else None,
+        closed_for=next(((one.namespace, one.name) for one in owners if one.kind == "Pod"), None),
     )
 
 

@@ -35,20 +35,20 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.claims import parse_held_claim
 from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.pod_groups import parse_pod_group
 from sharing_affinity.api.pods import counted_by
 from sharing_affinity.engine import hints
+from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.reservations.table import Table
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.claims import ClaimTracker
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.fill import Fill
 from sharing_affinity.engine.state.holders import Holders
-from sharing_affinity.engine.state.kept import KeptDevices
-from sharing_affinity.engine.state.node_groups import NodeGroupTracker
 from sharing_affinity.engine.state.nodes import NodeTracker
-from sharing_affinity.engine.state.plans import Plans
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.pool_cache import PoolCache
 from sharing_affinity.engine.state.pools import PoolTracker
@@ -154,24 +154,14 @@ class ClusterState:
         self.workloads = partial(
             Workloads, self.workload_objects, self.claims, self.classes, census.namespaces
         )
-        self.plans = Plans(
-            options, self.pools, self.ledger, self._pods, self.freed, self.notices, self.workloads
-        )
-        self.kept = KeptDevices(
-            options,
-            self.pools,
-            self.ledger,
-            self.claims,
-            self._pods,
-            self.workload_objects,
-            self.plans.by_device,
-        )
+        self.reservations = Table(self.pools, self.ledger, self.lock_limits, self._pods.expect)
+        self.features: list[Feature] = []
+        """The features that are on, as weak proxies."""
+        self.awaited_classes: dict[str, Finding] = {}
+        """The DeviceClasses whose devices are yet to come, with the answer for their pods."""
         self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
         """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
-
-        self._node_groups = NodeGroupTracker()
-        self.node_groups, self.placeholders = self._node_groups.groups, self._node_groups.placeholders
 
         nodes, pools = self._nodes, self._pools
         self.routes = {
@@ -190,7 +180,6 @@ class ClusterState:
             "ResourceClaim": Route(parse_claim, weakly(self._apply_claim), weakly(self._remove_claim)),
             "Pod": Route(parse_pod, weakly(self._apply_pod), weakly(self._remove_pod)),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
-            names.NODE_GROUP_KIND: self._node_groups.route(),
             **self.storage.routes(),
             **self.surroundings.routes(),
             **{kind: _workload_route(self.workload_objects, kind) for kind in objects.KINDS},
@@ -254,27 +243,33 @@ class ClusterState:
 
     def _apply_claim(self, claim: Claim, now: float) -> Changes:
         if claim.allocation is None:
-            self.kept.releasing(claim.key, now)
+            self._releasing(claim.key, now)
         return self._claims.apply(claim, now)
 
     def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
-        self.kept.releasing(key, now)
+        self._releasing(key, now)
         return self._claims.remove(key, now)
+
+    def _releasing(self, key: ClaimKey, now: float) -> None:
+        if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
+            for feature in self.features:
+                feature.claim_releasing(claim, now)
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
         changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
-        self._node_groups.follow(pod.key, pod)
-        self.workload_objects.follow(before, self.pods[pod.key])
-        self.kept.follow(before, self.pods[pod.key], now)
-        return changes | self.plans.follow(before, self.pods[pod.key], now)
+        return self._pod_changed(before, self.pods[pod.key], changes, now)
 
     def _remove_pod(self, key: PodKey, now: float) -> Changes:
         before = self.pods.get(key)
-        self._node_groups.follow(key, None)
-        self.workload_objects.follow(before, None)
-        self.kept.follow(before, None, now)
-        return self._pods.remove(key, now) | self.plans.follow(before, None, now)
+        return self._pod_changed(before, None, self._pods.remove(key, now), now)
+
+    def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
+        self.workload_objects.follow(before, pod)
+        for feature in self.features:
+            if (more := feature.pod_changed(before, pod, now)) is not None:
+                changes |= more
+        return changes
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:
         """Remove an invalid object from the state, so that no decision uses its outdated content.

@@ -12,8 +12,8 @@ from functools import partial
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.meta import ObjectMeta
+from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.moves import Move
 from sharing_affinity.engine.types import Placed
 from sharing_affinity.locks import DeviceId, Hold
 
@@ -60,18 +60,16 @@ class WhatIf:
     def _place(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
         return self._state.touch(self._state.ledger.place(uid, holds))
 
-    def keep_room(self, moves: Iterable[Move]) -> None:
-        """Count replacements on their nodes, as pods that nothing preempts."""
-        for (pod, _), node, _ in moves:
+    def keep_room(self, places: Iterable[Place]) -> None:
+        """Count the pods of reserved places on their nodes, as pods that nothing preempts."""
+        for pod, node, _ in places:
             meta = ObjectMeta(pod.meta.namespace, f"{pod.meta.name}/kept/{node}", "", "")
             self.count(replace(pod, meta=meta, node_name=node, priority=1 << 31, claims=()), node)
 
-    def keep_shares(self, moves: Iterable[Move], more: Iterable[tuple[DeviceId, Hold]] = ()) -> None:
-        """Let replacements hold their devices, for a search. The index does not learn of it."""
-        ledger = self._state.ledger
-        for number, holds in enumerate([tuple(more), *(move.holds for move in moves)]):
-            self._undo.append(partial(ledger.drop, f"kept/{number}"))
-            ledger.place(f"kept/{number}", holds)
+    def keep_shares(self, shares: Iterable[tuple[DeviceId, Hold]]) -> None:
+        """Count reserved shares as held, for a search. The index does not learn of it."""
+        self._undo.append(partial(self._state.ledger.drop, "kept"))
+        self._state.ledger.place("kept", shares)
 
     def limit(self, namespace: str, limits: Mapping[str, int]) -> None:
         """Give a namespace other lock limits, for drivers that have some."""

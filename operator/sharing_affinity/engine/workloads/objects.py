@@ -33,6 +33,8 @@ BY_UID: Final = "*"
 KEPT: Final = 120.0
 """Seconds after which an object is forgotten, unless it was read again."""
 
+_SERVICES: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationController/")
+
 View = Controller | Claim
 Revision = tuple[str, str | None]
 
@@ -153,6 +155,11 @@ def needs_template(pod: Pod) -> bool:
         if not (pod.node_name and entry.claim) and shape_of(entry.template):
             return not pod.finished
     return False
+
+
+def service_of(pod: Pod) -> Ref | None:
+    """Name the workload of a pod, if that keeps its pods running."""
+    return workload_of(pod) if pod.controller.startswith(_SERVICES) else None
 
 
 def revision_of(pod: Pod) -> Revision:

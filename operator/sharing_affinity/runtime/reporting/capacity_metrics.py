@@ -16,6 +16,7 @@ from sharing_affinity.api import KeyMap
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.quantity import NANO
 from sharing_affinity.engine import PoolId
+from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.reports.capacity import (
     Availability,
     DeviceUse,
@@ -26,7 +27,6 @@ from sharing_affinity.engine.reports.capacity import (
     tally,
 )
 from sharing_affinity.engine.reports.waiting import Category
-from sharing_affinity.engine.scaling.scale_up import ScaleUp
 from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Series
 
 DRIVERS: Final = 32

@@ -14,7 +14,7 @@ from prometheus_client import CollectorRegistry, Gauge, Histogram, ProcessCollec
 
 from sharing_affinity import __version__
 from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Reason
-from sharing_affinity.engine.scaling.scale_up import ScaleUp
+from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.runtime.kube.kinds import FEEDS
 from sharing_affinity.runtime.kube.outcome import Outcome

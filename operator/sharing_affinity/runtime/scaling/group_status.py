@@ -10,8 +10,8 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.node_groups import NodeGroup, Pause
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import GroupReason
-from sharing_affinity.engine.scaling.fleet import Fleet
-from sharing_affinity.engine.scaling.steering import Orders, Rest
+from sharing_affinity.engine.features.node_groups.fleet import Fleet
+from sharing_affinity.engine.features.node_groups.steering import Orders, Rest
 from sharing_affinity.runtime.reporting.statuses import make_condition
 from sharing_affinity.runtime.scaling.placeholder_writes import Problem
 

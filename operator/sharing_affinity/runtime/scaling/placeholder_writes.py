@@ -21,8 +21,8 @@ from sharing_affinity.api.placeholders import (
     ask_name,
 )
 from sharing_affinity.api.reasons import GroupReason
-from sharing_affinity.engine.scaling.fleet import Fleet
-from sharing_affinity.engine.scaling.steering import Orders
+from sharing_affinity.engine.features.node_groups.fleet import Fleet
+from sharing_affinity.engine.features.node_groups.steering import Orders
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.access import is_allowed
 from sharing_affinity.runtime.kube.client import Client

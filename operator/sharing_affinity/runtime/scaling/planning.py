@@ -15,8 +15,8 @@ from typing import Final
 import structlog
 
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.scaling.planner import IDLE_REFRESH
-from sharing_affinity.engine.scaling.scale_up import ScaleUp
+from sharing_affinity.engine.features.node_groups.planner import IDLE_REFRESH
+from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
 from sharing_affinity.runtime.process.revisions import UNSEEN, Topic

@@ -19,8 +19,8 @@ from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import GroupReason
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.scaling.fleet import Fleet
-from sharing_affinity.engine.scaling.steering import Orders, Steering
+from sharing_affinity.engine.features.node_groups.fleet import Fleet
+from sharing_affinity.engine.features.node_groups.steering import Orders, Steering
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
@@ -174,7 +174,7 @@ class _Group:
         needs = plan.groups.get(group.name) if plan is not None else None
         waiting = needs.pods if needs is not None else 0
         orders = self._steering.review(fleet, plan, now)
-        around.planning.resting[group.name] = self._steering.rests.resting(now)
+        around.planning.resting[group.name] = self._steering.resting(now)
         for rest in orders.rests:
             about = About("Pod", *rest.pod.key, rest.pod.meta.uid)
             log.warning("new node not used", group=group.name, node=rest.node, pod="/".join(rest.pod.key))

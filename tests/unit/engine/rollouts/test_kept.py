@@ -61,10 +61,11 @@ def test_higher_priority_wins():
     assert emptied(contested(priority=1)).devices("waiter")
 
 
-def test_a_closed_device_goes_to_its_waiter():
-    world = contested(mode="close")
+@pytest.mark.parametrize("priority", [0, 1])
+def test_a_closed_device_goes_only_to_a_waiter_of_higher_priority(priority):
+    world = contested(mode="close", priority=priority)
     assert world.closed() == {"eth1": "waiter"}
-    assert emptied(world).devices("waiter")
+    assert bool(emptied(world).devices("waiter")) == bool(priority)
 
 
 @pytest.mark.parametrize("how", ["deleted", "scaled to 0", "a Job"])

@@ -4,8 +4,8 @@ import pytest
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.engine.rollouts import rehearsal
-from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts import rehearsal
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 
 WAITER = ("default", "web-new")
 SPREAD = {"maxSkew": 9, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
@@ -27,7 +27,7 @@ def one_step(world):
 
 def test_each_step_plays_few_pods(monkeypatch):
     world, arrivals, arrive = full(30), [], Rehearsal.arrive
-    monkeypatch.setattr(Rehearsal, "arrive", lambda *given: arrivals.append(1) or arrive(*given))
+    monkeypatch.setattr(Rehearsal, "arrive", lambda *a, **k: arrivals.append(1) or arrive(*a, **k))
     one_step(world)
     assert world.engine.expects_plans()
     while world.engine.expects_plans():

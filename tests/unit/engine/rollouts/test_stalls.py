@@ -9,8 +9,8 @@ from harness.rollout_dumps import rolling
 from harness.rollouts import BY_DEVICE, Rolling, WithWorkloads, nodes
 
 from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.state.what_if import WhatIf
 
 RECREATE = "use the strategy Recreate"
@@ -52,9 +52,9 @@ def test_it_closes_only_a_device_whose_holders_end_by_themselves(owner, closed):
     assert world.closed() == closed
 
 
-def test_a_device_that_is_closed_for_another_pod_is_not_counted_on():
+def test_a_device_that_is_closed_for_a_pod_of_higher_priority_is_not_counted_on():
     world = full(2, mode="close")
-    world.start("waiter", "w")
+    world.start("waiter", "w", 1)
     assert world.closed() == {"eth1": "waiter"}
     assert remedies(world) == ["add 3 clean device(s)"]
 

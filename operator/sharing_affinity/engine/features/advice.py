@@ -1,0 +1,149 @@
+"""Says which setting would get a refused pod a plan, or what prevents one.
+
+Only commands ask. Their callers may read the pods, so the texts name objects of other namespaces.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.features.preemption.planner import NODES, Option, Planner
+from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
+from sharing_affinity.engine.features.repacking.planner import RepackPlanner
+from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
+from sharing_affinity.locks import DeviceId
+
+_HELD = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE)
+
+
+def own_group(pod: Pod, nodes: Iterable[NodeVerdict], options: Options) -> Finding | None:
+    """Say that a refused pod gets no plan because of its PodGroup, if holders are in its way."""
+    held = (device.reason.cause in _HELD for node in nodes for device in node.devices)
+    return (
+        Cause.GROUP_WITHOUT_PLAN(group=pod.group)
+        if pod.group and makes_plans(options) and any(held)
+        else None
+    )
+
+
+def _group_against_evictions(
+    state: ClusterState, waiter: Pod, devices: Collection[DeviceId]
+) -> Finding | None:
+    """Find a PodGroup on these devices, if the waiter outranks all their holders."""
+    pods = [pod for holder in holders_of(state, devices) for pod in holder.pods]
+    member = next((pod for pod in pods if pod.group), None)
+    if member is None or any(pod.priority >= waiter.priority for pod in pods):
+        return None
+    names = ", ".join("/".join(device[1:]) for device in devices)
+    return Cause.GROUP_IN_THE_WAY(devices=names, group=f"{member.meta.namespace}/{member.group}")
+
+
+def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
+    """Find a budget that forbids the moves that would serve a pod. Raises `Abort` and `NotReady`."""
+    repacker = _AnyMoves(admission.plans, admission.placer, attempt.now)
+    if (wished := _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())) is None:
+        return None
+    allowance = Allowance.beside_plans(admission.plans, None)
+    # Pods move one after the other, so a budget has to allow only one eviction.
+    if (budget := next(filter(None, (allowance.obstacle([pod]) for pod in wished.victims)), None)) is None:
+        return None
+    return Cause.BUDGET_IN_THE_WAY(
+        situation=Cause.COULD_REPACK(device="/".join(wished.devices[0][1:]), victims=len(wished.moves)),
+        budget=f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}",
+    )
+
+
+class _AnyMoves(Repacker):
+    def is_allowed(self, pods: Collection[Pod], own: Plan | None = None) -> bool:
+        return True
+
+
+def advice(admission: Admission, attempt: Attempt) -> Finding | None:
+    """Say which setting would help a pod, or what keeps it from closing a device or from evicting."""
+    state, pod, plans = attempt.state, attempt.pod, admission.plans
+    may_close, repacker = admission.may_close(attempt), Repacker(plans, admission.placer, attempt.now)
+    if (own := plans.by_pod.get(pod.key)) is not None and own.content.replicas:
+        return None
+    mode, planner = state.options.lock_preemption, _planner(admission, attempt, 1)  # any plan shows enough
+    closing = planner.to_close() if may_close else None
+    if closing and pod.key not in plans.by_pod and admission.displaced(pod, closing.devices) is None:
+        return Cause.SHARE_CLOSED()
+    repacking = None
+    if may_close and admission.may_disrupt(pod, attempt.now):
+        repacking = _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())
+        if repacking is not None and is_room_coming(
+            admission.placer, attempt, repacker.workloads, attempt.now
+        ):
+            return None
+    if repacking is not None:
+        moves = len(repacking.moves)
+        return None if state.options.repack else Cause.COULD_REPACK(device=_first(repacking), victims=moves)
+    if may_close and admission.may_evict(pod, attempt.now):
+        if (evicting := planner.to_evict(Allowance.beside_plans(plans, None))) and evicting.victims:
+            return _keeping_off(evicting) if mode != LockPreemption.EVICT else None
+        wished = planner.to_evict(_Unlimited(state)) if mode == LockPreemption.EVICT else None
+        if wished and (budget := Allowance.beside_plans(plans, None).obstacle(wished.victims)):
+            name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
+            return Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
+        devices = own.content.devices if own else closing.devices if closing else ()
+        if mode == LockPreemption.EVICT and (group := _group_against_evictions(state, pod, devices)):
+            return group
+    repacks = state.options.repack and may_close and admission.may_disrupt(pod, attempt.now)
+    if repacks and (forbidden := _budget_against_moves(admission, attempt)):
+        return forbidden
+    if pod.meta.uid in plans.evicted and not state.reservations.awaits_victims(pod):
+        return Cause.EVICTED_IN_VAIN()
+    unplanned = closing and pod.key not in plans.by_pod
+    if unplanned and (spread := _spread_out(state, planner, repacker)):
+        return spread
+    return Cause.COULD_CLOSE(device=_first(closing)) if closing and mode == LockPreemption.OFF else None
+
+
+def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanner:
+    return RepackPlanner(admission.plans, attempt, admission.scope(attempt.now, nodes))
+
+
+def _spread_out(state: ClusterState, planner: Planner, repacker: Repacker) -> Finding | None:
+    """Count the devices of the pod's drivers that replicas hold without need, and say why they stay."""
+    drivers = {driver for driver, _ in planner.locks}
+
+    def has_replicas(lock: Lock) -> bool:
+        holders = holders_of(state, (device.id for device in lock.devices))
+        return any(pod.owner for holder in holders for pod in holder.pods)
+
+    locks = [lock for lock in loose_locks(state) if lock.devices[0].id[0] in drivers and has_replicas(lock)]
+    if not (devices := sum(lock.surplus for lock in locks)):
+        return None
+
+    def why_stays(pods: Collection[Pod]) -> str | None:
+        groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
+        return next(groups, None) or repacker.objection(pods)
+
+    stays = (why_stays(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
+    usual = Counter(filter(None, stays)).most_common(1)
+    return Cause.SPREAD_OUT(devices=devices, why=f"; a holder stays because {usual[0][0]}" if usual else "")
+
+
+class _Unlimited(Allowance):
+    def of(self, pod: Pod) -> list[DisruptionBudget]:
+        return []
+
+
+def _keeping_off(option: Option) -> Finding:
+    victims = len(option.victims) + len(option.outcome.preempted.pods)
+    return Cause.COULD_EVICT(device=_first(option), victims=victims)
+
+
+def _first(option: Option) -> str:
+    return "/".join(option.devices[0][1:])

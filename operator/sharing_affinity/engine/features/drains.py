@@ -1,0 +1,156 @@
+"""Finds the devices that a drain would free, by playing each drain.
+
+The device is cordoned, its pods are removed, and their replacements get real decisions. A drain counts if the
+replacements join other devices with the same lock, and no pod is preempted. Its effects stay while the next
+device is tried, so the suggestions hold together. A device that takes replacements is not drained itself.
+
+With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether or not a pod waits.
+
+Everything is taken back at the end. The work is bounded, but not sliced, so it is for commands.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final, NamedTuple
+
+from sharing_affinity.allocator import Abort
+from sharing_affinity.api import Pod
+from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.engine import relocation as planned
+from sharing_affinity.engine.evaluations import Evaluations, at_once, until_ready
+from sharing_affinity.engine.features.preemption.plans import Plans
+from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.placement.node_choice import best_fitting
+from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
+from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
+from sharing_affinity.locks import DeviceId
+
+DRAINS: Final = 20
+"""Maximum number of suggestions."""
+DEVICES: Final = 200
+"""Maximum number of devices to try."""
+DECISIONS: Final = 2000
+"""Decisions after which no further device is tried."""
+
+
+class Move(NamedTuple):
+    """An evicted pod, and the node of its replacement."""
+
+    pod: PodKey
+    node: str
+
+
+class Drain(NamedTuple):
+    device: DeviceUse
+    moves: tuple[Move, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Drains:
+    """The drains, in the order in which they were played. ``complete``: no limit ended the search."""
+
+    drains: tuple[Drain, ...]
+    complete: bool
+
+
+class DrainSearch:
+    def __init__(self, plans: Plans, evaluations: Evaluations, now: float, *, repacking: bool) -> None:
+        self._state, self._placer, self._evaluations, self._now = (
+            plans.state,
+            Placer(plans.state),
+            evaluations,
+            now,
+        )
+        self._repacker = Repacker(plans, self._placer, now) if repacking else None
+        self._emptied: set[DeviceId] = set()
+
+    def run(self) -> Drains:
+        state, tried, decisions = self._state, 0, 0
+        found: list[Drain] = []
+        targets: set[DeviceId] = set()
+        candidates = [(lock, device) for lock in loose_locks(state) for device in lock.emptiable]
+        with WhatIf(state) as played:
+            for lock, device in sorted(candidates, key=lambda c: (len(c[1].occupancy.holds), c[1].id)):
+                if device.id in targets or not (movers := self._movers(lock, device)):
+                    continue
+                if len(found) >= DRAINS or tried >= DEVICES or decisions >= DECISIONS:
+                    return Drains(tuple(found), complete=False)
+                tried, decisions = tried + 1, decisions + len(movers)
+                if moves := at_once(until_ready(partial(self._try, device, movers, played), self._evaluate)):
+                    found.append(Drain(device, tuple(Move(m.mover.pod.key, m.node) for m in moves)))
+                    self._emptied.add(device.id)
+                    targets.update(held for move in moves for held, _ in move.holds)
+        return Drains(tuple(found), complete=True)
+
+    def _evaluate(self) -> None:
+        self._evaluations.run(1000)
+
+    def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
+        """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
+        if self._repacker is not None:
+            return self._repacker.movers(lock, device)
+        # Not the holders at the start: an earlier drain may have moved a pod with several devices.
+        pods = [*map(self._state.workloads().replacement, evictable_pods(self._state, device.id))]
+        movers = [mover_of(self._state, pod) for pod in pods if isinstance(pod, Pod)]
+        if len(movers) < len(pods):
+            return []
+        requests = (request for _, claims in movers for claim in claims for request in claim.requests)
+        specs = (spec for request in requests for _, spec in request.alternatives())
+        return [] if any(t.tolerates(CORDON) for spec in specs for t in spec.tolerations) else movers
+
+    def _try(
+        self, device: DeviceUse, movers: list[planned.Mover], played: WhatIf
+    ) -> list[planned.Move] | None:
+        """The moves last as long as ``played``. Raises `NotReady`."""
+        with suppress(Abort), WhatIf(self._state) as world:
+            relocation = Relocation(self._state, self._placer, world, self._now, self._now)
+            closed = {*self._emptied, device.id}
+            if self._repacker is not None:
+                together = self._repacker.together(movers)
+                moves = self._repacker.move(relocation, closed, movers, device.node, together)
+            else:
+                moves = self._drain(relocation, device, closed, movers)
+            if moves:
+                world.keep(played)
+            return moves
+        return None
+
+    def _drain(
+        self, relocation: Relocation, device: DeviceUse, cordoned: set[DeviceId], movers: list[planned.Mover]
+    ) -> list[planned.Move] | None:
+        """None: the drain does not reduce the number of locked devices."""
+        state, ledger, moves = self._state, self._state.ledger, []
+        # Pods with several devices may free others as well, and lock as many again.
+        spare = sum(
+            self._is_ours(d) and not ledger.occupancy(d).holds for d in relocation.leave(movers) - cordoned
+        )
+        for mover in movers:
+            attempt = relocation.attempt(mover, cordoned.__contains__)
+            if attempt is None:
+                return None
+            if (winner := best_fitting(attempt, choose(state, attempt.reader, attempt.pod_claims))) is None:
+                return None
+            results = (chosen for results in winner.solution.results for chosen in results)
+            new = {
+                c.candidate.id: c.keys
+                for c in results
+                if not c.leaf.spec.admin and not ledger.occupancy(c.candidate.id).holds
+            }
+            spare -= len(new)
+            if spare < 0 or (device.id[0], device.occupancy.keys) in (
+                (d[0], keys) for d, keys in new.items()
+            ):
+                return None
+            moves.append(relocation.arrive(mover, attempt, winner))
+        return moves
+
+    def _is_ours(self, device: DeviceId) -> bool:
+        pool = self._state.pools.get(device[:2])
+        return pool is not None and pool.affinity

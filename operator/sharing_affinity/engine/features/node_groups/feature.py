@@ -1,0 +1,76 @@
+"""Attaches node groups to the core. They are on while a SharingAffinityNodeGroup exists."""
+
+from __future__ import annotations
+
+import weakref
+
+from sharing_affinity.api import Pod, names
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.node_groups import NodeGroup, parse_node_group
+from sharing_affinity.api.placeholders import GROUP_LABEL, ROLE_LABEL
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.routes import Route
+from sharing_affinity.engine.types import Changes, PodKey
+from sharing_affinity.nodes.callbacks import weakly
+
+
+def is_placeholder(pod: Pod) -> bool:
+    """Check the label. Anybody can set it, so callers have to check the namespace."""
+    return GROUP_LABEL in pod.labels and not pod.finished
+
+
+class NodeGroups(Feature):
+    """The SharingAffinityNodeGroups, and their placeholders."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self.groups: dict[str, NodeGroup] = {}
+        self._placeholders: dict[PodKey, Pod] = {}
+        state.routes[names.NODE_GROUP_KIND] = Route(
+            parse_node_group, weakly(self._apply), weakly(self._remove)
+        )
+
+    def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        if pod is not None and is_placeholder(pod):
+            self._placeholders[pod.key] = pod
+        elif before is not None:
+            self._placeholders.pop(before.key, None)
+
+    def placeholders(self, group: str, role: str) -> list[Pod]:
+        """List the pods with these labels, of any namespace."""
+        own = (pod for pod in self._placeholders.values() if pod.labels[GROUP_LABEL] == group)
+        return [pod for pod in own if pod.labels.get(ROLE_LABEL) == role]
+
+    def orphans(self, namespace: str) -> list[Pod]:
+        """List the placeholders without a group."""
+        ours = (pod for key, pod in self._state.pods.items() if key[0] == namespace and is_placeholder(pod))
+        return [pod for pod in ours if pod.labels[GROUP_LABEL] not in self.groups]
+
+    def _apply(self, group: NodeGroup, _now: float) -> Changes:
+        if not self.groups:
+            self._placeholders = {key: pod for key, pod in self._state.pods.items() if is_placeholder(pod)}
+            self._state.features.append(weakref.proxy(self))
+        self.groups[group.name] = group
+        return self._announce()
+
+    def _remove(self, key: tuple[str, str], _now: float) -> Changes:
+        if self.groups.pop(key[1], None) is not None and not self.groups:
+            self._state.features.remove(self)
+            self._placeholders = {}
+        return self._announce()
+
+    def _announce(self) -> Changes:
+        """Tell the core which DeviceClasses get devices from a group. Their pods wait for the operator."""
+        before, self._state.awaited_classes = (
+            self._state.awaited_classes,
+            {
+                device_class: Cause.NO_GROUP_DEVICE(device_class=device_class, group=name)
+                for name, group in sorted(self.groups.items(), reverse=True)
+                for device_class in group.device_classes
+            },
+        )
+        return Changes(
+            frozenset(hints.device_class(n) for n, _ in before.items() ^ self._state.awaited_classes.items())
+        )

@@ -1,0 +1,75 @@
+"""A node group at one moment: its nodes and placeholders, as values that another thread may read."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from math import inf
+from typing import NamedTuple
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP
+from sharing_affinity.api.resources import Amounts
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
+from sharing_affinity.engine.features.node_groups.group_nodes import (
+    has_holder,
+    has_withdrawn,
+    is_bare,
+    is_out_of_service,
+    members,
+    own_pools,
+    room_left,
+    usable_devices,
+)
+from sharing_affinity.engine.state.cluster_state import ClusterState
+
+
+class Unused(NamedTuple):
+    """A node without a holder. ``room`` is what its other pods leave. With only tainted devices, it neither
+    has devices nor is bare."""
+
+    has_devices: bool
+    room: Amounts
+    bare: bool
+    out_of_service: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Fleet:
+    """``keeps`` and ``blocks`` are by node. ``asks`` are the ask pods, bound or not, the oldest first."""
+
+    group: NodeGroup
+    namespace: str
+    nodes: Mapping[str, Node]
+    unused: Mapping[str, Unused]
+    keeps: Mapping[str, Pod]
+    blocks: Mapping[str, Pod]
+    asks: tuple[Pod, ...]
+    strangers: frozenset[str] = frozenset()
+    """The nodes of ask pods that exist, but do not belong to the group."""
+    has_ending: bool = False
+    """Whether a node has only holders that are being deleted. They stop counting without an event."""
+
+
+def fleet_of(state: ClusterState, groups: NodeGroups, name: str, namespace: str, now: float) -> Fleet | None:
+    if (group := groups.groups.get(name)) is None:
+        return None
+
+    def live(role: str) -> list[Pod]:
+        return [p for p in groups.placeholders(name, role) if p.key[0] == namespace and not p.meta.deleting]
+
+    keeps, blocks = ({pod.node_name: pod for pod in live(role)} for role in (KEEP, BLOCK))
+    asks = sorted(live(ASK), key=lambda pod: (pod.meta.created, pod.key))
+    nodes = {node.name: node for node in members(state, group)}
+    emptying = [n for n in nodes if not has_holder(state, group, n, inf)]
+    unused = {n: _unused(state, nodes[n]) for n in emptying if not has_holder(state, group, n, now)}
+    strangers = frozenset(pod.node_name for pod in asks if pod.node_name in state.nodes).difference(nodes)
+    return Fleet(
+        group, namespace, nodes, unused, keeps, blocks, tuple(asks), strangers, len(emptying) > len(unused)
+    )
+
+
+def _unused(state: ClusterState, node: Node) -> Unused:
+    has_devices = usable_devices(own_pools(state, node), shared=True) > 0 or has_withdrawn(state, node)
+    return Unused(has_devices, room_left(state, node), is_bare(state, node), is_out_of_service(state, node))

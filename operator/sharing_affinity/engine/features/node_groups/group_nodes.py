@@ -1,0 +1,105 @@
+"""The nodes of a node group, and what runs on them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.placeholders import ASK, KEEP
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.resources import Amounts
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups, is_placeholder
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.nodes import Load
+from sharing_affinity.pools import Pool
+
+_REMOVAL_TAINTS: Final = ("karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler")
+_UNREACHABLE: Final = "node.kubernetes.io/unreachable"
+
+
+def members(state: ClusterState, group: NodeGroup) -> list[Node]:
+    wanted = group.node_selector.items()
+    names = min((state.labelled.get(pair, ()) for pair in wanted), key=len, default=state.nodes)
+    return [node for name in names if (node := state.nodes[name]).labels.items() >= wanted]
+
+
+def is_leaving(node: Node) -> bool:
+    """Whether a node is cordoned or being removed."""
+    return node.unschedulable or node.meta.deleting or any(t.key in _REMOVAL_TAINTS for t in node.taints)
+
+
+def is_overhead(pod: Pod) -> bool:
+    """Whether each node has a pod like this one: that of a DaemonSet, or a static pod."""
+    return pod.controller.startswith(("DaemonSet/", "Node/"))
+
+
+def has_holder(state: ClusterState, group: NodeGroup, node: str, now: float) -> bool:
+    """Whether a pod that is worth a node holds a device with sharing affinity there.
+
+    A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
+    """
+    for pod in state.usage.load(node).pods.values():
+        for claim in state.claims_of(pod) if pod.claims and _is_worth_a_node(pod, group, now) else ():
+            for device in state.ledger.devices_of(claim.meta.uid):
+                pool = state.pools.get(device[:2])
+                if pool is None or pool.affinity:
+                    return True
+    return False
+
+
+def _is_worth_a_node(pod: Pod, group: NodeGroup, now: float) -> bool:
+    """On a dead machine, a pod stays past its deletion time until the node is removed."""
+    overdue = pod.meta.deleting and now > (parse_time(pod.meta.deletion_time) or now)
+    return not (overdue or is_overhead(pod) or pod.priority < group.priority_cutoff)
+
+
+def is_bare(state: ClusterState, node: Node) -> bool:
+    """Whether a node has published no device with sharing affinity, as while it starts."""
+    published = any(pool.affinity and pool.devices for pool in own_pools(state, node))
+    return not published and not has_withdrawn(state, node)
+
+
+def has_withdrawn(state: ClusterState, node: Node) -> bool:
+    """Whether a node has devices with sharing affinity that are in use, and not published."""
+    return any(pool.id in state.withdrawals.by_pool() for pool in own_pools(state, node))
+
+
+def is_out_of_service(state: ClusterState, node: Node) -> bool:
+    """Whether a node has started, and then has died or had a device drained."""
+    devices = [device for pool in own_pools(state, node) if pool.affinity for device in pool.devices]
+    drained = any(taint.key == CORDON.key for device in devices for taint in device.taints)
+    started = bool(devices) or any(pod.claims for pod in state.usage.load(node.name).pods.values())
+    return drained or (started and any(taint.key == _UNREACHABLE for taint in node.taints))
+
+
+def not_coming(state: ClusterState, groups: NodeGroups, group: NodeGroup) -> set[str]:
+    """The nodes that cannot turn out to be planned ones. A node that has come may still lack a driver."""
+    kept = {pod.node_name for pod in groups.placeholders(group.name, KEEP)}
+    asked = min((pod.meta.created for pod in groups.placeholders(group.name, ASK)), default=None)
+    earlier = (node for node in members(state, group) if asked is None or node.meta.created < asked)
+    return {node.name for node in earlier if node.name not in kept and not is_bare(state, node)}
+
+
+def room_beside(node: Node, load: Load) -> Amounts:
+    """The resources that some pods leave on a node."""
+    return {name: amount - load.amounts.get(name, 0) for name, amount in node.allocatable.items()}
+
+
+def room_left(state: ClusterState, node: Node) -> Amounts:
+    """The resources that all pods but the placeholders leave on a node."""
+    load = state.usage.load(node.name)
+    return room_beside(node, load.without(key for key, pod in load.pods.items() if is_placeholder(pod)))
+
+
+def own_pools(state: ClusterState, node: Node) -> list[Pool]:
+    """The usable pools that belong to this node alone."""
+    pools = (node_pool.pool for node_pool in state.pool_cache.node_pools(node))
+    return [pool for pool in pools if pool.node_name and pool.usable]
+
+
+def usable_devices(pools: list[Pool], *, shared: bool) -> int:
+    """Count the devices without a blocking taint: of affinity pools, or of all others."""
+    devices = (device for pool in pools if pool.affinity == shared for device in pool.devices)
+    return sum(not any(t.blocks_operator for t in device.taints) for device in devices)

@@ -1,0 +1,73 @@
+"""Gives the places below a group's maximum to the most urgent needs."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import Counter
+from collections.abc import Container, Iterable, Sequence
+from dataclasses import dataclass, field
+from operator import itemgetter
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.features.node_groups.scale_up import Need
+from sharing_affinity.engine.queue.backoff import Backoff
+from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
+from sharing_affinity.engine.types import PodKey
+
+Rank = tuple[float, int, bool]
+_LAST: Final[Rank] = float("inf"), 0, False
+
+
+def rank_of(need: Need, backoff: Backoff[str]) -> Rank:
+    """The lowest goes first: a need that has not failed, the most important one, a known kind of node."""
+    failed = max(backoff[pod.meta.uid].until for pod in need.pods) if backoff else 0.0
+    return failed, -need.pods[0].priority, need.requests is None
+
+
+@dataclass(slots=True)
+class Places:
+    """The needs that get an ask pod, and the ask pods that give way to some of them, with their needs."""
+
+    granted: list[Need]
+    displaced: dict[PodKey, Need] = field(default_factory=dict)
+
+
+def share_out(
+    free: int,
+    unasked: Sequence[Need],
+    asked: Iterable[tuple[Need, Pod]],
+    overdue: Container[PodKey],
+    backoff: Backoff[str],
+) -> Places:
+    """``unasked`` is sorted by rank. An ``overdue`` ask pod gives way to any other wish."""
+    if len(unasked) <= free or free < 0:
+        return Places(list(unasked[: max(0, free)]))
+    ranked = [(_LAST if pod.key in overdue else rank_of(need, backoff), need, pod) for need, pod in asked]
+    ranked.sort(key=itemgetter(0))
+    wanted = _with_whole_gangs(
+        free, [(rank_of(n, backoff), n) for n in unasked], [entry[0] for entry in ranked]
+    )
+    places, denied = Places([need for _, need in wanted[:free]]), wanted[free:]
+    for rank, need, pod in reversed(ranked):
+        better = range(bisect_left(denied, rank, key=itemgetter(0)))
+        if (index := next((i for i in better if denied[i][1].wish != need.wish), None)) is not None:
+            places.granted.append(denied.pop(index)[1])
+            places.displaced[pod.key] = need
+    return places
+
+
+def _with_whole_gangs(
+    free: int, unasked: Sequence[tuple[Rank, Need]], asked: Sequence[Rank]
+) -> list[tuple[Rank, Need]]:
+    """Leave out the nodes that only a gang would use, if it cannot get places for all of them."""
+    sizes = Counter(need.gang for _, need in unasked)
+    whole: dict[GroupKey | None, bool] = {None: True}
+    wanted: list[tuple[Rank, Need]] = []
+    for rank, need in unasked:
+        if need.gang not in whole:
+            weaker = len(asked) - bisect_right(asked, rank)
+            whole[need.gang] = len(wanted) + sizes[need.gang] <= free + weaker
+        if whole[need.gang] or any(group_key(pod) != need.gang for pod in need.pods):
+            wanted.append((rank, need))
+    return wanted

@@ -1,0 +1,283 @@
+"""Plans the nodes that waiting pods need. Each pod takes the first of these places that it fits on:
+
+1. an existing node (:mod:`existing_nodes`);
+2. a node that is planned for other pods (:mod:`planned_nodes`);
+3. a new node like a sample, in the first node group that names its DeviceClass and is below its maximum;
+4. one node of a kind that the group has not had yet, together with all pods that need it (:mod:`unseen`).
+
+A pod that does not fit on an empty node asks for nothing. Neither does a gang of which too few members get a
+place within the maximum. Pods without a node group are planned on nodes like any that exists, for `capacity`
+and the metrics. The state may change between the short steps of a plan.
+The lock limits of namespaces hold for planned devices too (:mod:`planned_locks`).
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from functools import partial
+from itertools import product
+from typing import Final, TypeVar
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.meta import ObjectMeta
+from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
+from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api.placeholders import ASK, Wish
+from sharing_affinity.engine.evaluations import Evaluations, Steps, until_ready
+from sharing_affinity.engine.features.node_groups.constraints import as_selector
+from sharing_affinity.engine.features.node_groups.existing_nodes import ExistingNodes
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
+from sharing_affinity.engine.features.node_groups.group_nodes import has_holder, members
+from sharing_affinity.engine.features.node_groups.offers import Offers, find_offers
+from sharing_affinity.engine.features.node_groups.planned_group import PlannedGroup
+from sharing_affinity.engine.features.node_groups.planned_nodes import PlannedNode, PlannedNodes
+from sharing_affinity.engine.features.node_groups.remote import is_remote
+from sharing_affinity.engine.features.node_groups.sample_devices import SampleDevices
+from sharing_affinity.engine.features.node_groups.samples import Samples
+from sharing_affinity.engine.features.node_groups.scale_up import GroupNeeds, Need, ScaleUp
+from sharing_affinity.engine.features.node_groups.unseen import Unseen
+from sharing_affinity.engine.features.node_groups.waiting import (
+    Helps,
+    Party,
+    first_waiting,
+    parties,
+    still_waits,
+)
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import TooManySignatures
+from sharing_affinity.engine.state.pod_groups import group_key
+from sharing_affinity.nodes.domains import ZONE
+
+T = TypeVar("T")
+IDLE_REFRESH: Final = 10.0
+"""Seconds between two looks at the samples while no pod waits."""
+_PATIENCE: Final = 5000
+"""Maximum number of evaluations to wait for on behalf of one pod."""
+_ANY_NODE: Final = NodeGroup(
+    ObjectMeta("", "", "", ""),
+    generation=0,
+    autoscaler=Autoscaler.CLUSTER_AUTOSCALER,
+    device_classes=frozenset(),
+    node_selector={},
+    tolerations=(PodToleration("", "Exists", "", ""),),
+    max_nodes=1 << 30,
+)
+
+
+class NodePlanner:
+    """Keeps the samples from one plan to the next."""
+
+    def __init__(
+        self, state: ClusterState, placer: Placer, evaluations: Evaluations, groups: NodeGroups
+    ) -> None:
+        self._state, self._placer, self._evaluations, self._groups = state, placer, evaluations, groups
+        self._samples: dict[Hashable, Samples] = {}
+        self._refreshed_at = float("-inf")
+
+    def plan(self, now: float, resting: frozenset[str], helps: Helps | None) -> Steps[ScaleUp]:
+        state = self._state
+        groups = {(name, g.meta.uid, g.generation): g for name, g in sorted(self._groups.groups.items())}
+        self._samples = {
+            key: self._samples.get(key) or Samples(state, group) for key, group in groups.items()
+        }
+        waiting = parties(state, groups.values(), resting, helps)
+        result = ScaleUp(undecided_since=state.pending.undecided_since())
+        for group in groups.values():
+            nodes = members(state, group) if waiting else ()
+            held = (node.name for node in nodes if has_holder(state, group, node.name, now))
+            asks = self._groups.placeholders(group.name, ASK) if waiting else ()
+            crowded = frozenset((pod.meta.namespace, pod.node_name) for pod in asks if pod.node_name)
+            result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held), crowded=crowded)
+        if waiting or now >= self._refreshed_at + IDLE_REFRESH:
+            self._refreshed_at = now
+            for samples in self._samples.values():
+                yield from samples.refresh()
+        if waiting:
+            whole = any(state.population.concerns(b.pods[0]) for party in waiting for b in party.batches)
+            population = yield from state.population.fork(whole=whole)
+            existing = ExistingNodes(state, self._placer, population, now)
+            plan = _Packing(self._groups, existing, self._evaluations, result)
+            for key, group in groups.items():
+                needs = result.groups[group.name]
+                room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
+                if not group.unsupported:
+                    plan.include(self._samples[key], needs, room)
+            yield from plan.make(waiting)
+        return result
+
+
+class _Packing:
+    def __init__(
+        self, known: NodeGroups, existing_nodes: ExistingNodes, evaluations: Evaluations, result: ScaleUp
+    ) -> None:
+        self._existing_nodes, self._evaluations, self._result = existing_nodes, evaluations, result
+        self._known, self._state = known, (state := existing_nodes.state)
+        self._population, self._sample_devices = existing_nodes.population, SampleDevices(state)
+        self._zones = {value for label, value in state.labelled if label == ZONE}
+        self._groups: dict[str, PlannedGroup] = {}
+        self._sharing: dict[tuple[str, str], tuple[PlannedGroup, PlannedNode] | None] = {}
+        """Where the open claims are that pods name, and so may share. None: on an existing node."""
+
+    def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
+        name = samples.group.name
+        nodes = PlannedNodes(name, self._sample_devices, self._population, self._existing_nodes.locks)
+        unseen = Unseen(self._population, self._zones, self._existing_nodes.locks)
+        self._groups[name] = PlannedGroup(
+            self._known, self._existing_nodes, samples, needs, room, nodes, unseen
+        )
+
+    def make(self, waiting: Sequence[Party]) -> Steps[None]:
+        for party in waiting:
+            for batch in party.batches:
+                pods = deque(batch.pods)
+                if not batch.certain:
+                    yield from self._use_existing_nodes(pods)
+                if first := first_waiting(self._state, pods):
+                    yield from self._add_nodes(first, pods)
+                yield
+            if party.needed > 0:
+                self._all_or_none([pod for batch in party.batches for pod in batch.pods], party.needed)
+        for group in self._groups.values():
+            yield from self._sum_up(group)
+        planned = self._existing_nodes.planned.items()
+        self._result.expected = {name: tuple(pod for pod, _ in pods) for name, pods in planned if pods}
+
+    def _all_or_none(self, gang: Sequence[Pod], needed: int) -> None:
+        """Take the latest pods out of the plan, unless enough of them have a place."""
+        usage, existing_nodes = self._population.usage, self._existing_nodes
+        nodes = {pod.key: usage.placements()[pod.key] for pod in gang if pod.key in usage.placements()}
+        spare = sum(pod.key in nodes or not still_waits(self._state, pod) for pod in gang) - needed
+        beyond = {group: group.beyond_maximum(nodes) for group in self._groups.values()}
+        if spare >= sum(beyond.values()):
+            for group, key in product(self._groups.values(), list(nodes)[:needed]):
+                if key in group.nodes.of:
+                    group.nodes.of[key].gang = group_key(gang[0])
+            return
+        for name in existing_nodes.planned.keys() & nodes.values():
+            existing_nodes.withdraw(name, nodes)
+        existing_nodes.locks.withdraw(gang)
+        for pod in gang:
+            usage.drop(pod.key)
+            for claim in self._named_claims(pod):
+                self._sharing.pop(claim, None)
+        for group, count in beyond.items():
+            if spare >= 0:
+                group.count_missing(nodes, self._result)
+                group.needs.limited |= count > 0
+            group.withdraw(nodes)
+
+    def _evaluate(self) -> None:
+        self._evaluations.run()
+        self._sample_devices.work()
+
+    def _when_ready(self, pod: Pod, ask: Callable[[], T]) -> Steps[T | None]:
+        steps = until_ready(ask, self._evaluate)
+        try:
+            for _ in range(_PATIENCE):
+                yield next(steps)
+        except (StopIteration, TooManySignatures) as end:
+            return getattr(end, "value", None)
+        self._result.undecided_since = min(pod.meta.created, self._result.undecided_since or pod.meta.created)
+        return None
+
+    def _use_existing_nodes(self, pods: deque[Pod]) -> Steps[None]:
+        """Take the pods that fit on existing nodes out of ``pods``."""
+        existing_nodes, state = self._existing_nodes, self._state
+        nodes = yield from self._when_ready(pods[0], partial(existing_nodes.nodes_for, pods))
+        while nodes and pods:
+            pod = pods[0]
+            if not still_waits(state, pod) or self._sharing.keys() & self._named_claims(pod):
+                pods.popleft()
+            elif (yield from self._when_ready(pod, partial(existing_nodes.place, pod, nodes[-1]))):
+                self._sharing |= dict.fromkeys(self._named_claims(pods.popleft()))
+            elif still_waits(state, pod):
+                nodes.pop()
+            yield
+
+    def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
+        found: dict[PlannedGroup, Offers] = {}
+        setting = self._state, self._population, self._sample_devices
+        for group in (yield from self._groups_for(first)):
+            look = partial(find_offers, *setting, group.samples, pods)
+            if offers := (yield from self._when_ready(first, look)):
+                found[group] = offers
+                group.needs.unmatched += len(pods) * offers.unmatched
+        candidates = ((group, planned) for group in found for planned in group.nodes.candidates(found[group]))
+        place = next(candidates, None)
+        for pod in pods if found else ():
+            if not still_waits(self._state, pod):
+                continue
+            if self._sharing.keys() & (named := self._named_claims(pod)):
+                yield from self._when_ready(pod, partial(self._follow, pod, found))
+                yield
+                continue
+            while place is not None and not place[0].nodes.add(pod, found[place[0]], place[1]):
+                place = next(candidates, None)
+                yield
+            if place := place or _open(pod, found):
+                self._sharing |= dict.fromkeys(named, place)
+            yield
+
+    def _groups_for(self, pod: Pod) -> Steps[list[PlannedGroup]]:
+        requests = (request for claim in self._state.claims_of(pod) for request in claim.requests)
+        classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
+        if groups := [one for one in self._groups.values() if one.samples.group.device_classes & classes]:
+            return [one for one in groups if pod.priority >= one.samples.group.priority_cutoff]
+        if _ANY_NODE.name not in self._groups:
+            self.include(Samples(self._state, _ANY_NODE), GroupNeeds(), _ANY_NODE.max_nodes)
+            yield from self._groups[_ANY_NODE.name].samples.refresh()
+        return [self._groups[_ANY_NODE.name]]
+
+    def _named_claims(self, pod: Pod) -> list[tuple[str, str]]:
+        names = {entry.claim for entry in pod.claims if not entry.generated}
+        return [c.key for c in self._state.open_claims(pod) if c.meta.name in names] if names else []
+
+    def _follow(self, pod: Pod, found: Mapping[PlannedGroup, Offers]) -> None:
+        """Plan a pod where the claims are that it shares with planned pods. Raises `NotReady`."""
+        state, named = self._state, self._named_claims(pod)
+        places = {self._sharing[key] for key in named if key in self._sharing}
+        if len(places) != 1 or (place := places.pop()) is None:
+            return
+        group, planned = place
+        if group in found and planned.sample in found[group].by_sample:
+            rest = [c for c in state.open_claims(pod) if c.key not in self._sharing]
+            own = self._sample_devices.read(pod, [claim for claim in rest if not is_remote(state, claim)])
+            search = own and self._sample_devices.search(own, planned.sample.equipment)
+            if search and group.nodes.add(pod, found[group], planned, search):
+                self._sharing |= dict.fromkeys(named, place)
+
+    def _sum_up(self, group: PlannedGroup) -> Steps[None]:
+        needs, sized = group.needs, group.samples.group.sizes_nodes
+        for planned in group.nodes.all:
+            requests = planned.requests()
+            wish = Wish(as_selector((planned.required,)), requests if sized else {})
+            need = Need(wish, planned.sample.room, tuple(planned.pods), requests, planned.gang)
+            self._serve(needs, need, planned.driver)
+            yield
+        for kind in group.unseen.kinds.values():
+            wish = Wish(as_selector(kind.constraints), kind.requests() if sized else {})
+            need = Need(wish, wish.requests, tuple(pod for pod, _ in kind.pods.values()), None)
+            if self._serve(needs, need, "") and not kind.larger:
+                needs.unseen.add(wish.nodes)
+
+    def _serve(self, needs: GroupNeeds, need: Need, driver: str) -> bool:
+        """Count a node, unless its pods were placed or deleted during the plan."""
+        left = tuple(pod for pod in need.pods if still_waits(self._state, pod))
+        if left:
+            needs.nodes.append(need._replace(pods=left))
+            needs.pods += len(left)
+            self._result.nodes[driver] += 1
+            self._result.served |= {pod.key: driver for pod in left}
+        return bool(left)
+
+
+def _open(pod: Pod, found: Mapping[PlannedGroup, Offers]) -> tuple[PlannedGroup, PlannedNode] | None:
+    """Put a pod on a new node, or else let it wait for an unseen kind of node."""
+    for group in sorted(found, key=lambda group: len(group.nodes.all) >= group.room):
+        if (planned := group.nodes.open(pod, found[group])) is not None:
+            return group, planned
+        if group.samples.group is not _ANY_NODE and group.unseen.add(pod, found[group]):
+            break
+    return None

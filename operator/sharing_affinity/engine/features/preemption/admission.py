@@ -1,0 +1,298 @@
+"""Decides which refused pods get a plan.
+
+1. Pods are planned for in the order of the queue, apart from decisions: a plan takes far longer.
+2. Equal pods have one plan together. So have pods with equal keys that can follow the first onto its device.
+3. Members of a PodGroup, claims that only join locks, and pods with a reserved place have none. Neither has
+   a pod whose namespace has reached a lock limit, or would with its other plans.
+4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
+   pod displaces the closings for pods of its namespace that are behind it.
+5. Nobody is evicted for a pod that gets a device in a moment anyway.
+6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
+   it can only close.
+7. Evictions come before closing.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import partial
+from math import inf
+from typing import Final, TypeVar
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.features.preemption.holders import Allowance, has_evicted
+from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
+from sharing_affinity.engine.features.preemption.planner import (
+    NODES,
+    Option,
+    Planner,
+    Scope,
+    Search,
+    UnfinishedError,
+)
+from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, device_names, rank
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.queue.backoff import Backoff
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey
+from sharing_affinity.locks import DeviceId
+
+T = TypeVar("T")
+OUTRANKED: Final = "a pod of higher priority has taken the place"
+
+
+class Admission:
+    def __init__(self, plans: Plans, placer: Placer) -> None:
+        self._state, self.placer, self.plans = plans.state, placer, plans
+        self._queued: dict[PodKey, dict[str, Search]] = {}
+        """The pods to plan for, with the searches that have begun."""
+        self._order: list[tuple[int, str, PodKey]] = []
+        self._backoff: Backoff[tuple[DeviceId, bool]] = Backoff()
+        """By device, and by whether the plan evicted."""
+        self._passed_over: set[PodKey] = set()
+        self._endings = 0
+        """The pods that got no plan, and `Plans.endings` when they were last offered."""
+        self._offset = 0
+        self.closings = 0
+        """The number of devices that were closed since the last review."""
+
+    @property
+    def busy(self) -> bool:
+        return bool(self._order) or (bool(self._passed_over) and self._endings != self.plans.endings)
+
+    def offer(self, pod: Pod, searches: dict[str, Search] | None = None) -> None:
+        """A pod found no node."""
+        if pod.key not in self._queued and not pod.group and not pod.node_name:
+            self._queued[pod.key] = searches or {}
+            heapq.heappush(self._order, rank(pod))
+
+    def rest(self, plan: Plan, now: float, *, evicting: bool) -> None:
+        """Leave the devices of a failed plan alone for a while."""
+        first = self._state.options.reopen_after
+        self._backoff.forget(now - first * 2**DOUBLINGS)
+        for device in plan.devices:
+            self._backoff.begin((device, evicting), first, DOUBLINGS, now)
+
+    def next_chance(self, pod: Pod, now: float) -> float:
+        """When a refused pod may get a plan without any hint."""
+        pauses = (*self._backoff.values(), self.plans.backoff[pod.meta.uid])
+        return min((pause.until for pause in pauses if pause.until > now), default=inf)
+
+    def may_evict(self, pod: Pod, now: float) -> bool:
+        """Whether a round of evictions may begin for a pod, if the mode allows it."""
+        return pod.preempts and self._state.usage.has_below(pod.priority) and self.may_disrupt(pod, now)
+
+    def may_escalate(self, pod: Pod, now: float) -> bool:
+        """Whether a plan with victims may replace the closing of a pod."""
+        return self._state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod, now)
+
+    def may_disrupt(self, pod: Pod, now: float) -> bool:
+        """Whether pods may be evicted or moved for a pod, priorities aside."""
+        return (
+            not self._state.reservations.awaits_victims(pod)
+            and pod.meta.uid not in self.plans.returning
+            and now >= self.plans.backoff[pod.meta.uid].until
+            and "PodDisruptionBudget" not in self._state.storage.unseen
+        )
+
+    def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
+        """As `Placer.attempt`, once all holders are known. Raises `NotReady`."""
+
+        def checked(attempt: Attempt) -> T:
+            if self._state.holders.unextracted or any(map(self._state.is_unsettled, attempt.pod_claims.ours)):
+                raise NotReady(())
+            return work(attempt)
+
+        return self.placer.attempt(key, now, checked, soon)
+
+    def step(self, now: float) -> Changes | None:
+        """Take a step of planning for the next pod. None: evaluations have to be made first."""
+        state = self._state
+        if not self._order:
+            # A plan has ended. It may have had the device or share that a pod needs.
+            keys, self._passed_over, self._endings = self._passed_over, set(), self.plans.endings
+            for key in filter(state.pending.__contains__, keys):
+                self.offer(state.pods[key])
+            return Changes()
+        key = (place := heapq.heappop(self._order))[2]
+        searches = self._queued.pop(key)  # after an error, the pod waits for its next refusal
+        try:
+            proposal = self.attempt(key, now, partial(self._plan, searches))
+        except (UnfinishedError, NotReady) as reason:
+            evaluates = state.extractions.busy or state.device_index.busy or state.pool_cache.stale
+            if isinstance(reason, NotReady) and not evaluates:
+                return Changes()  # its claim has a lost write, and the pod is offered again after that
+            self._queued[key] = {} if isinstance(reason, NotReady) else searches
+            heapq.heappush(self._order, place)
+            return None if isinstance(reason, NotReady) else Changes()
+        return self._begin(*proposal, now) if proposal is not None else Changes()
+
+    def scope(self, now: float, nodes: int, searches: dict[str, Search] | None = None) -> Scope:
+        return Scope(lambda *key: now < self._backoff[key].until, self._offset, nodes, searches)
+
+    def _plan(self, searches: dict[str, Search], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
+        """Return a new plan, and those that have to end for it."""
+        pod, plans = attempt.pod, self.plans
+        own, planner = (
+            plans.by_pod.get(pod.key),
+            Planner(plans, attempt, self.scope(attempt.now, NODES, searches)),
+        )
+        ahead = list(self._serving(attempt, planner))
+        may_plan = self.may_close(attempt) and not attempt.view.own_places() and self._has_share(attempt)
+        may_plan = may_plan and not any(plan.victims for plan in ahead)
+        option = self._option(attempt, planner, bool(own or ahead), searches) if may_plan else None
+        if option is not None and not self.is_within_limits(attempt, devices_of(option.outcome.solution)):
+            option = None
+        displaced = self.displaced(pod, option.devices) if option is not None else None
+        plan = None
+        if option is not None and displaced is not None:
+            plan = note(self._plan_of(attempt, option), attempt, option.outcome)
+        self._planned(pod, [*filter(None, (plan, own, *ahead))])
+        if plan is None:
+            if plans.by_pod and own is None:  # without other plans, none can be in the way
+                self._passed_over.add(pod.key)
+            return None
+        return plan, [
+            *dict.fromkeys(filter(None, (own, *map(plans.by_device.get, plan.devices), *(displaced or ()))))
+        ]
+
+    def _option(
+        self,
+        attempt: Attempt,
+        planner: Planner,
+        has_closing: bool,
+        searches: dict[str, Search],
+        evicts: bool = True,
+    ) -> Option | None:
+        """Find victims, or else devices to close. ``has_closing``: a closing serves the pod already."""
+        state, pod, now, mode = self._state, attempt.pod, attempt.now, self._state.options.lock_preemption
+        closes = mode != LockPreemption.OFF and not has_closing and pod.meta.uid not in self.plans.returning
+        evicts = evicts and mode == LockPreemption.EVICT and self.may_evict(pod, now)
+        self._offset += NODES * (not searches and (closes or evicts))
+        option = (
+            planner.to_evict(Allowance.beside_plans(self.plans, self.plans.by_pod.get(pod.key)))
+            if evicts
+            else None
+        )
+        if option is not None and option.victims:
+            return None if is_served_soon(self.placer, state, pod, now) else option
+        return option or planner.to_close() if closes else None
+
+    def _content(self, attempt: Attempt, option: Option) -> StoredPlan:
+        victims, pod = tuple(victim.meta.uid for victim in option.victims), attempt.pod
+        evicted = not victims and pod.meta.uid in self.plans.evicted
+        return StoredPlan(
+            self.plans.start_of(pod, attempt.now), option.node, option.devices, victims, evicted
+        )
+
+    def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
+        return self.plans.new(attempt.pod, self._content(attempt, option), attempt.now)
+
+    def _planned(self, pod: Pod, serving: list[Plan]) -> None:
+        """Follow the end of planning for a pod, with the plans that serve it."""
+
+    def _begin(self, plan: Plan, replaced: list[Plan], now: float) -> Changes:
+        changes = Changes()
+        self.closings += sum(device not in self.plans.by_device for device in plan.devices)
+        for rival in replaced:
+            changes |= self.end(rival, now, OUTRANKED)
+        self._state.pending.put(plan.waiter)  # its answer has changed
+        return changes | self.plans.begin(plan)
+
+    def end(self, plan: Plan, now: float, why: str, reason: NoticeReason | None = None) -> Changes:
+        """End a plan. Its waiter gets a new answer, and perhaps another plan. It gets an Event if there is a
+        ``reason``, or if pods were evicted in vain."""
+        state, pod = self._state, plan.waiter
+        if has_evicted(state, plan):
+            why += f"; the pod may evict again in {self.plans.rest(pod, now):.0f} s"
+            reason = reason or NoticeReason.REOPENED
+        first = ", first to the replacement of a moved pod" if plan.owes() else ""
+        if reason is not None and not state.is_served(pod):
+            message = f"{device_names(plan)} opened again{first}: {why}"
+            state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+        if pod.key in state.pending:
+            state.pending.put(pod)
+        return self.plans.end(plan, now)
+
+    def _serving(self, attempt: Attempt, planner: Planner) -> Iterator[Plan]:
+        """The plans of other pods that serve this one as well."""
+        pod, state = attempt.pod, self._state
+        like = likeness(state, pod.key)
+        for plan in self.plans.by_pod.values():
+            if plan.waiter.key == pod.key:
+                continue
+            # A new leader may plan before it has checked the stored plans.
+            if like == (plan.like or likeness(state, plan.waiter.key)):
+                if rank(pod) < rank(plan.waiter) and plan.waiter.key in state.pending:
+                    state.pending.put(plan.waiter)  # this pod was tried for both, and may have been kept out
+                yield plan
+            elif plan.locks and plan.locks >= planner.locks and (node := state.nodes.get(plan.content.node)):
+                if rank(plan.waiter) < rank(pod):
+                    follows = attempt.fixed(node) is None
+                else:  # it may get the device first, so both have to fit
+                    follows = bool(plan.content.victims) and can_follow(attempt, node, plan)
+                if follows:
+                    yield plan
+
+    def _has_share(self, attempt: Attempt) -> bool:
+        """Whether the namespace may close one more device that the pod can use."""
+        ways = attempt.pod_claims.holding()
+        drivers = {driver for way in ways for matches in way.matches for driver, _ in matches.sets}
+        return any(self.displaced(attempt.pod, [(driver, "", "")]) is not None for driver in sorted(drivers))
+
+    def displaced(self, pod: Pod, devices: Iterable[DeviceId]) -> list[Plan] | None:
+        """The plans that have to end, so that a pod's namespace stays within its share. None: it cannot."""
+        wanted = set(devices)
+        others = [
+            plan
+            for plan in self.plans.by_pod.values()
+            if plan.waiter.meta.namespace == pod.meta.namespace
+            and plan.waiter.key != pod.key
+            and wanted.isdisjoint(plan.content.devices)
+        ]
+        ended: list[Plan] = []
+        for driver, count in Counter(device[0] for device in wanted).items():
+            rivals = [p for p in others if p not in ended and any(d[0] == driver for d in p.content.devices)]
+            if not rivals:
+                continue
+            total = sum(len(pool.listed) for pool in self._state.pools.values() if pool.driver == driver)
+            excess = (
+                count + sum(len(p.content.devices) for p in rivals) - total * self._state.options.closed_share
+            )
+            for plan in sorted(rivals, key=lambda p: (not p.content.victims, rank(p.waiter)), reverse=True):
+                if excess <= 0:
+                    break
+                if plan.content.victims or rank(plan.waiter) < rank(pod):
+                    return None
+                ended.append(plan)
+                excess -= len(plan.content.devices)
+        return ended
+
+    def is_within_limits(self, attempt: Attempt, devices: Collection[DeviceId] = ()) -> bool:
+        """Check that the namespace is below its lock limits, and stays within them with these devices.
+
+        Besides reservations, all plans that evict count, and the closings for pods that are ahead.
+        """
+        if attempt.headroom is None:
+            return True
+        pod, left = attempt.pod, attempt.view.headroom
+        others = (p for key, p in self.plans.by_pod.items() if key[0] == pod.key[0] and key != pod.key)
+        ahead = (p for p in others if p.victims or rank(p.waiter) < rank(pod))
+        planned = [
+            device for plan in ahead if not self._state.is_served(plan.waiter) for device in plan.devices
+        ]
+        return all(
+            left(driver, (one for one in planned if one[0] == driver)) > 0
+            and left(driver, (one for one in (*planned, *devices) if one[0] == driver)) >= 0
+            for driver in attempt.headroom.limits
+        )
+
+    def may_close(self, attempt: Attempt) -> bool:
+        pod, only_joins = attempt.pod, any(claim.only_joins for claim in attempt.pod_claims.ours)
+        return not (pod.group or pod.node_name or only_joins) and self.is_within_limits(attempt)

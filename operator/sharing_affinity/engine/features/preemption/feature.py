@@ -1,0 +1,60 @@
+"""Attaches the preemption of locks to the core. It is on with `--lock-preemption`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from dataclasses import replace
+from math import inf
+
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.outlook import outlook
+from sharing_affinity.engine.features.preemption.plans import Plans
+from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
+from sharing_affinity.engine.hints import plan_ended
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Changes, Review, Unplaced
+from sharing_affinity.engine.workloads.objects import service_of
+
+
+class Preemption(Feature):
+    def __init__(self, state: ClusterState, placer: Placer) -> None:
+        self._state, self.plans = state, Plans(state)
+        self.admission = Admission(self.plans, placer)
+        self._supervisor = Supervisor(self.admission, Execution)
+
+    def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
+        return self.plans.follow(before, pod, now)
+
+    def new_leader(self, now: float) -> None:
+        self._state.note(self.plans.take_over(now))
+
+    def likeness(self, pod: Pod) -> Hashable:
+        """Closed devices are open to the replacements of a workload, and a back-off is one pod's own."""
+        return service_of(pod), pod.key if pod.meta.uid in self.plans.evicted else None
+
+    def describe(self, pod: Pod, refusal: Unplaced) -> Unplaced:
+        plan = self.plans.by_pod.get(pod.key)
+        return replace(refusal, outlook=outlook(self._state, plan)) if plan and not refusal.stall else refusal
+
+    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        self.admission.offer(pod)
+        retry_at = min(refusal.retry_at or inf, self.admission.next_chance(pod, now))
+        hints = refusal.hints | {plan_ended(likeness(self._state, pod.key))}
+        return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
+
+    def placed(self, pod: Pod, now: float) -> None:
+        self.plans.services.placed(pod, now)
+
+    def spare_time(self, now: float, more: Callable[[], bool]) -> None:
+        while self.admission.busy and more() and (changes := self.admission.step(now)) is not None:
+            self._state.note(changes)
+
+    def is_busy(self) -> bool:
+        return self.admission.busy or self._supervisor.busy
+
+    def review(self, now: float) -> Review:
+        return self._supervisor.review(now)

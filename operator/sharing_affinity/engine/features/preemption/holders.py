@@ -1,0 +1,119 @@
+"""The claims on a device as preemption sees them: which end, and which may be evicted."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
+from itertools import chain
+from typing import NamedTuple
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.engine.features.preemption.plans import Plan, Plans
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.locks import DeviceId
+
+
+class Holder(NamedTuple):
+    """``pods`` use the claim, and have not begun to end. ``leaving`` have. ``known``: all consumers are among
+    them, or have ended."""
+
+    claim: Claim
+    pods: tuple[Pod, ...]
+    leaving: tuple[Pod, ...]
+    known: bool
+
+    @property
+    def ending(self) -> bool:
+        """Whether the claim is released without further help."""
+        return self.known and not self.pods
+
+    def victim_for(self, waiter: Pod) -> Pod | None:
+        """The pod whose eviction releases the claim, if the waiter outranks it.
+
+        A claim that pods share by name is not released: replacements join it past the operator.
+        """
+        if not self.known or len(self.pods) != 1:
+            return None
+        pod = self.pods[0]
+        shared = pod.controller and not self.claim.owner_pod
+        return None if shared or pod.group or pod.priority >= waiter.priority else pod
+
+
+def holders_of(
+    state: ClusterState, devices: Iterable[DeviceId], evicted: Collection[str] = ()
+) -> list[Holder]:
+    """Find the holders of devices. ``evicted`` are the UIDs of pods that may be gone already."""
+    keys = {(h.namespace, h.claim): None for device in devices for h in state.ledger.occupancy(device).holds}
+    return [_holder(state, state.claims[key], evicted) for key in keys if key in state.claims]
+
+
+def _holder(state: ClusterState, claim: Claim, evicted: Collection[str]) -> Holder:
+    users = [state.pods[key] for key in state.pods_of_claim.get(claim.key, ())]
+    users = [pod for pod in users if claim.owner_pod in ("", pod.meta.uid)]
+    live = tuple(pod for pod in users if not pod.finished and not pod.meta.deleting)
+    leaving = tuple(pod for pod in users if pod.finished or pod.meta.deleting)
+    uids = {claim.owner_pod, *(pod.meta.uid for pod in users)}
+    # An allocation that was never reserved is released by nobody.
+    has_consumer = bool(users or claim.reserved_for)
+    known = has_consumer and all(uid in uids or uid in evicted for uid in claim.reserved_for)
+    return Holder(claim, live, leaving, known)
+
+
+def live_victims(state: ClusterState, plan: Plan) -> list[Pod]:
+    """The victims of a plan that hold its devices, and have not begun to end."""
+    victims = plan.victims
+    holders = holders_of(state, plan.content.devices) if victims else ()
+    return list(
+        {pod.key: pod for holder in holders for pod in holder.pods if pod.meta.uid in victims}.values()
+    )
+
+
+def is_doomed(state: ClusterState, pod: Pod) -> bool:
+    """Whether a pod ends anyway."""
+    devices = (device for claim in state.claims_of(pod) for device in state.ledger.devices_of(claim.meta.uid))
+    plans = (one for device in devices for one in state.reservations.by_device.get(device, ()) if one.pod)
+    return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
+
+
+def has_evicted(state: ClusterState, plan: Plan) -> bool:
+    """Whether a plan has cost something."""
+    return len(live_victims(state, plan)) < len(plan.content.victims)
+
+
+def claims_of(state: ClusterState, pods: Iterable[Pod]) -> Iterator[str]:
+    """The UIDs of the claims that only these pods use."""
+    keys = {pod.key for pod in pods}
+    for namespace, name in keys:
+        for entry in state.pods[namespace, name].claims:
+            claim = state.claims.get((namespace, entry.claim))
+            if claim is not None and keys.issuperset(state.pods_of_claim[claim.key]):
+                yield claim.meta.uid
+
+
+class Allowance:
+    """The evictions that PodDisruptionBudgets allow, beside the ``promised`` ones."""
+
+    def __init__(self, state: ClusterState, promised: Iterable[Pod] = ()) -> None:
+        self._budgets = state.surroundings.budgets
+        self._promised = self._count(promised)
+
+    @classmethod
+    def beside_plans(cls, plans: Plans, own: Plan | None) -> Allowance:
+        """Other plans have their victims first."""
+        others = (plan for plan in plans.by_pod.values() if plan is not own and plan.content.victims)
+        return cls(plans.state, (pod for plan in others for pod in live_victims(plans.state, plan)))
+
+    def of(self, pod: Pod) -> list[DisruptionBudget]:
+        """The budgets that the Eviction API asks. It asks none for a pod that has not started."""
+        found = self._budgets.guarding(pod) if pod.phase != "Pending" else []
+        return found if pod.ready or len(found) > 1 else [b for b in found if b.guards_unready]
+
+    def obstacle(self, victims: Collection[Pod]) -> DisruptionBudget | None:
+        """A budget that does not let all of them be evicted. The Eviction API refuses every pod with two."""
+        doubled = (budgets[0] for budgets in map(self.of, victims) if len(budgets) > 1)
+        exceeded = (b for b, count in self._count(victims).items() if count + self._promised[b] > b.allowed)
+        return next(chain(doubled, exceeded), None)
+
+    def _count(self, pods: Iterable[Pod]) -> Counter[DisruptionBudget]:
+        return Counter(b for pod in pods for b in self.of(pod) if pod.meta.name not in b.disrupted)

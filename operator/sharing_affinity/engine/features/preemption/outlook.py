@@ -1,0 +1,56 @@
+"""What people are told about a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.features.preemption.plans import Plan, device_names
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import LockPreemption, Preempting
+
+
+def describe(state: ClusterState, plan: Plan) -> Preempting:
+    (since, node, devices, uids, *_), waiter = plan.content, plan.waiter
+    holders = holders_of(state, devices)
+    others = {holder.claim.key for holder in holders} - {(waiter.key[0], one.claim) for one in waiter.claims}
+    pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
+    victims = tuple(pods[uid] for uid in uids if uid in pods)
+    repacks = bool(plan.content.replicas)
+    return Preempting(
+        waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted, repacks
+    )
+
+
+def outlook(state: ClusterState, plan: Plan) -> Finding:
+    """What the waiter of a plan is told."""
+    found, devices = describe(state, plan), device_names(plan)
+    if plan.problem:
+        return Cause.PLAN_PAUSED(devices=devices, problem=plan.problem)
+    if found.repacks:
+        return Cause.AWAITS_MOVES(devices=devices, victims=len(found.victims))
+    if found.evicts:
+        progress = Cause.AWAITS_VICTIMS(devices=devices, victims=len(found.victims))
+    else:
+        progress = Cause.AWAITS_HOLDERS(devices=devices, holders=found.holders)
+        if state.options.lock_preemption == LockPreemption.EVICT and plan.waiter.preempts:
+            victims = [
+                holder.victim_for(plan.waiter)
+                for holder in holders_of(state, found.devices)
+                if not holder.ending
+            ]
+            if all(victims) and (budget := budget_against(state, [*filter(None, victims)], plan.waiter)):
+                return Cause.BUDGET_IN_THE_WAY(situation=progress, budget=budget)
+    if plan.preempted:
+        return Cause.ALSO_FULL(situation=progress, victims=len(plan.preempted), problem=plan.shortage)
+    return progress
+
+
+def budget_against(state: ClusterState, victims: Collection[Pod], waiter: Pod) -> str:
+    """The budget that forbids these evictions, as the waiter's owner may know it. Empty: there is none."""
+    if (budget := Allowance(state).obstacle(victims)) is None:
+        return ""
+    own = budget.meta.namespace == waiter.meta.namespace
+    return f"PodDisruptionBudget {budget.meta.name}" if own else "a PodDisruptionBudget of another namespace"

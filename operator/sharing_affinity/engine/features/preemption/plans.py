@@ -1,0 +1,302 @@
+"""The plans of pods that wait for devices. Each plan is a reservation that closes its devices.
+
+A closed device is open to:
+
+1. its waiter, and pods of higher priority (`Plan.yields`);
+2. everybody, while the claims of the waiter are allocated;
+3. a workload of at least the waiter's priority that restarts on it.
+
+If the plan evicts, that is all: any other holder would make the evictions useless. For the same reason, its
+waiter counts on the node, and its shared counters are reserved. A device of a plan that does not evict is
+also open to:
+
+4. replacements for holders (:mod:`services`);
+5. older pods of the waiter's priority;
+6. younger pods of that priority, during the first minute, unless the device is empty.
+
+Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Collection, Hashable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from sharing_affinity.api import KeyMap, Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.features.preemption.services import Services
+from sharing_affinity.engine.hints import plan_ended
+from sharing_affinity.engine.queue.backoff import Backoff
+from sharing_affinity.engine.reservations.table import Reservation
+from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Changes, Notice, PodKey, makes_plans
+from sharing_affinity.locks import DeviceId, Hold
+
+NEVER: Final = float("-inf")
+FIRST_REST: Final = 60.0
+"""Seconds until a pod may evict again, unless devices open sooner."""
+DOUBLINGS: Final = 4
+
+
+def rank(pod: Pod) -> tuple[int, str, PodKey]:
+    """A sort key: the pod that goes first is the least."""
+    return -pod.priority, pod.meta.created, pod.key
+
+
+@dataclass(eq=False)
+class Plan(Reservation):
+    """``content`` is what the waiter's condition has to store. A new leader finds the rest out again."""
+
+    plans: Plans
+    """A weak proxy."""
+    waiter: Pod
+    content: StoredPlan
+    progress_at: float
+    """When a holder last left for good."""
+    restored_at: float = NEVER
+    stored: bool = False
+    like: Hashable = None
+    locks: frozenset[tuple[str, KeyMap]] = frozenset()
+    """The drivers and keys of the devices that the waiter will share."""
+    holds: tuple[tuple[DeviceId, Hold], ...] = ()
+    """What the claims of the waiter will hold."""
+    preempted: tuple[PodKey, ...] = ()
+    shortage: Finding | None = None
+    """The pods that kube-scheduler will preempt for the waiter, and why."""
+    problem: str = ""
+    """Why the plan is paused."""
+    paused_at: float = 0.0
+    paused_for: float = 0.0
+    """When the last pause began, and the length of all before."""
+    holders: Mapping[str, bool] | None = None
+    """The claims at the last review, and whether each belongs to a service."""
+    fewest: int = 1 << 30
+    served: bool = False
+    check_at: float = 0.0
+    evict_at: float = 0.0
+    sent_at: float = NEVER
+    """When an eviction was ordered that the watch has not shown."""
+    grace: int = 0
+    """The longest grace period of a victim."""
+    told: set[str] = field(default_factory=set)
+    """The victims that have an Event."""
+
+    def __post_init__(self) -> None:
+        self.pod, self.owner, self.priority = (
+            self.waiter.key,
+            Ref("Pod", *self.waiter.key),
+            self.waiter.priority,
+        )
+        self.devices, self.victims = self.content.devices, frozenset(self.content.victims)
+        self.node, self.keeps_counters = self.content.node if self.victims else "", bool(self.victims)
+
+    def pause(self, problem: str, now: float) -> None:
+        """Without a problem, the plan goes on."""
+        if problem and not self.problem:
+            self.paused_at = now
+        elif self.problem and not problem:
+            self.paused_for += now - self.paused_at
+            self.progress_at = min(now, self.progress_at + now - self.paused_at)
+        self.problem = problem
+
+    def finding(self) -> Finding:
+        return Cause.KEPT_OUT(values=f"pod {'/'.join(self.waiter.key)} waits for it")
+
+    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+        state, pod = self.plans.state, view.pod
+        if pod.key == self.pod or self.yields(pod) or state.is_served(self.waiter):
+            return False
+        if pod.priority >= self.priority and not self.content.replicas and view.own(device):
+            return False
+        if self.victims:
+            return True
+        if self.plans.services.is_replacement(pod):
+            return False
+        early = (
+            view.now < self.content.since + state.options.close_after and state.ledger.occupancy(device).holds
+        )
+        return pod.priority < self.priority or (not early and rank(self.waiter) < rank(pod))
+
+    def counts_for(self, view: View) -> bool:
+        outranks = bool(self.victims) and self.priority >= view.pod.priority
+        return (
+            outranks and self.pod not in (None, view.pod.key) and not self.plans.state.is_served(self.waiter)
+        )
+
+    def yields(self, pod: Pod) -> bool:
+        """Whether a pod outranks the plan. What was evicted for one pod goes only to a pod that has come
+        since, and has no victims of its own: the others have had their chance."""
+        if pod.priority <= self.priority or not self.victims:
+            return pod.priority > self.priority
+        is_newer = (parse_time(pod.meta.created) or 0.0) >= self.content.since
+        return is_newer and not self.plans.state.reservations.awaits_victims(pod)
+
+    def owes(self) -> bool:
+        """Check whether a replica may have to return to the devices. Then no priority takes them over."""
+        return False
+
+    def opened(self) -> Changes:
+        """Return the changes when the plan no longer keeps pods out."""
+        return Changes(self.plans.state.freed(self.devices), frozenset(device[:2] for device in self.devices))
+
+    def note_eviction(self, pod: Pod, now: float) -> str:
+        """Note that a victim is ending. Returns the end of its Event."""
+        self.told.add(pod.meta.uid)
+        self.sent_at = NEVER
+        return ", which has a higher priority"
+
+
+class Plans:
+    """Plans by waiter and by device. Methods return the changes, for refused pods and for views."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self.state, self.services = state, Services()
+        self.enabled = makes_plans(state.options)
+        """If not, only the conditions of earlier plans are followed, so that they can be removed."""
+        self.endings = 0
+        """Grows by one for each plan that ends."""
+        self.by_pod: dict[PodKey, Plan] = {}
+        self.by_device: dict[DeviceId, Plan] = {}
+        self.returning: dict[str, Plan] = {}
+        """The ended plans that still owe a replica, by the waiter's UID. They keep their devices."""
+        self._by_victim: dict[str, Plan] = {}
+        self.with_condition: dict[PodKey, Pod] = {}
+        self.evicted: set[str] = set()
+        self.backoff: Backoff[str] = Backoff()
+        """The UIDs of the pods for which pods may have been evicted in vain, and their back-offs."""
+        self._ended: dict[str, float] = {}
+        """The start of the last plan that has ended, by UID. The watch may still bring it."""
+
+    def new(self, waiter: Pod, content: StoredPlan, now: float) -> Plan:
+        return Plan(weakref.proxy(self), waiter, content, now)
+
+    def rest(self, pod: Pod, now: float) -> float:
+        """Pods were evicted for a pod that still waits. Returns the seconds until it may evict again."""
+        self.evicted.add(pod.meta.uid)
+        first = min(FIRST_REST, self.state.options.reopen_after)
+        self.backoff.forget(now - first * 2**DOUBLINGS)
+        return self.backoff.begin(pod.meta.uid, first, DOUBLINGS, now) - now
+
+    def start_of(self, pod: Pod, now: float) -> float:
+        """The start of a new plan. Conditions have whole seconds, and no two plans of a pod have the same."""
+        plan = self.by_pod.get(pod.key)
+        last = plan.content.since if plan is not None else self._ended.get(pod.meta.uid, -1.0)
+        return max(float(int(now)), last + 1, pod.plan.since + 1 if pod.plan else 0.0)
+
+    def begin(self, plan: Plan) -> Changes:
+        """Add a plan. The waiter and the devices have none."""
+        self.by_pod[plan.waiter.key] = plan
+        self.by_device |= dict.fromkeys(plan.devices, plan)
+        self._by_victim |= dict.fromkeys(plan.victims, plan)
+        return Changes(self.state.reservations.add(plan), frozenset(device[:2] for device in plan.devices))
+
+    def end(self, plan: Plan, now: float) -> Changes:
+        """Take a plan from its waiter."""
+        del self.by_pod[plan.waiter.key]
+        self._ended[plan.waiter.meta.uid] = plan.content.since
+        hints = self.state.reservations.dismiss_waiter(plan) | {plan_ended(plan.like)}
+        return Changes(hints) | self._wind_up(plan, now)
+
+    def _wind_up(self, plan: Plan, now: float) -> Changes:
+        return self._remove(plan)
+
+    def _remove(self, plan: Plan) -> Changes:
+        self.state.reservations.remove(plan)
+        for device in plan.devices:
+            self.by_device.pop(device, None)
+        for victim in plan.victims:
+            if self._by_victim.get(victim) is plan:
+                del self._by_victim[victim]
+        self.endings += 1
+        return plan.opened()
+
+    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
+        """A pod has changed. ``None``: it did not exist, or is gone."""
+        changes = Changes()
+        if self.enabled:
+            self.services.follow(before, pod, now)
+        if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
+            self._tell_victim(before, now)
+            if (plan := self.by_pod.get(before.key)) is not None:
+                changes = self.end(plan, now)
+            self.with_condition.pop(before.key, None)
+            self.evicted.discard(before.meta.uid)
+            self._ended.pop(before.meta.uid, None)
+        if pod is None:
+            return changes
+        if pod.meta.deleting:
+            self._tell_victim(pod, now)
+        if pod.plan is not None:
+            self.with_condition[pod.key] = pod
+        else:
+            self.with_condition.pop(pod.key, None)
+        return changes | self._follow_condition(pod, now) if self.enabled else changes
+
+    def _follow_condition(self, pod: Pod, now: float) -> Changes:
+        changes, plan, uid = Changes(), self.by_pod.get(pod.key), pod.meta.uid
+        waits = not (pod.node_name or pod.finished or pod.meta.deleting)
+        news = pod.plan if pod.plan is not None and pod.plan.since > self._ended.get(uid, -1.0) else None
+        if plan is not None:
+            plan.waiter = pod
+            if waits and pod.plan == plan.content:
+                plan.stored = True
+                return changes
+            # An earlier leader may have stored evictions that the watch brings only now.
+            if waits and not plan.stored and not (news and (news.victims or news.evicted)):
+                return changes
+            changes = self.end(plan, now)
+            if waits and plan.stored and plan.content.victims:
+                self.rest(pod, now)  # somebody else has changed the condition
+        if news is None:
+            return changes
+        free = news.devices and uid not in self.returning and self.by_device.keys().isdisjoint(news.devices)
+        resumes = free and waits and not news.has_failed
+        if waits and uid not in self.evicted and (news.evicted or (news.victims and not resumes)):
+            self.rest(pod, now)
+        if resumes or (free and news.replicas and plan is None):
+            restored = self.new(pod, news, now)
+            restored.restored_at, restored.stored = now, True
+            changes |= self.begin(restored)
+            return changes if resumes else changes | self.end(restored, now)
+        self._ended[uid] = max(news.since, self._ended.get(uid, -1.0))
+        return changes
+
+    def take_over(self, now: float) -> Changes:
+        """Replace all plans by the stored ones, for a new leader."""
+        changes, told = Changes(), {key: plan.told for key, plan in self.by_pod.items()}
+        for plan in tuple(self.by_pod.values()):
+            changes |= self.end(plan, now)
+        while self.returning:
+            changes |= self._remove(self.returning.popitem()[1])
+        self._ended.clear()
+        self.evicted.clear()
+        self.backoff.clear()
+        self.with_condition = {key: pod for key, pod in self.state.pods.items() if pod.plan is not None}
+        pods = self.with_condition.values() if self.enabled else ()
+        for pod in sorted(pods, key=lambda pod: (not (pod.plan and pod.plan.victims), rank(pod))):
+            changes |= self._follow_condition(pod, now)
+            if pod.key in self.by_pod:
+                self.by_pod[pod.key].told = told.get(pod.key, set())
+        return changes
+
+    def _tell_victim(self, pod: Pod, now: float) -> None:
+        """Report from the watch, and not from the eviction: the leader that sent it may be dead."""
+        plan = self._by_victim.get(pod.meta.uid)
+        if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.told:
+            return
+        same = plan.waiter.meta.namespace == pod.meta.namespace
+        waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
+        message = f"evicted to free {device_names(plan)} for {waiter}{plan.note_eviction(pod, now)}"
+        self.state.notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))
+
+
+def device_names(plan: Plan) -> str:
+    names = [f"{pool}/{device}" for _, pool, device in plan.content.devices]
+    return f"device {names[0]}" if len(names) == 1 else f"devices {', '.join(names)}"

@@ -1,0 +1,57 @@
+"""The Deployments, StatefulSets and DaemonSets that hold devices, or did so a moment ago.
+
+Their new pods replace holders. Keeping these off a closed device would drain a service.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.workloads.objects import service_of
+
+MEMORY: Final = 900.0
+"""Seconds for which a service is known after its last holder."""
+
+
+class Services:
+    def __init__(self) -> None:
+        self._holders: Counter[Ref] = Counter()
+        self._left: dict[Ref, float] = {}
+        """When each service lost its last holder, the earliest first."""
+        self._since = float("inf")
+
+    def follow(self, before: Pod | None, after: Pod | None, now: float) -> None:
+        """A pod has changed."""
+        self._since = min(self._since, now)
+        was, now_is = (
+            service_of(pod) if pod and pod.claims and pod.node_name else None for pod in (before, after)
+        )
+        if was == now_is:
+            return
+        if now_is is not None:
+            self._holders[now_is] += 1
+            self._left.pop(now_is, None)
+        if was is not None:
+            self._holders[was] -= 1
+            if not self._holders[was]:
+                del self._holders[was]
+                self._left[was] = now
+        while self._left and self._left[oldest := next(iter(self._left))] < now - MEMORY:
+            del self._left[oldest]
+
+    def placed(self, pod: Pod, now: float) -> None:
+        """A pod has got its devices. Whether the next replica may join must not depend on its bind."""
+        if (service := service_of(pod)) is not None and service not in self._holders:
+            self._left.pop(service, None)
+            self._left[service] = now
+
+    def is_replacement(self, pod: Pod) -> bool:
+        service = service_of(pod)
+        if service is None or service in self._holders or service in self._left:
+            return service is not None
+        # No operator has judged this pod, and its predecessor may have ended before this one started.
+        return not pod.told and (parse_time(pod.meta.created) or 0.0) < self._since

@@ -1,0 +1,352 @@
+"""Carries plans to their end, and finds the requests that are due.
+
+| state    | on                                                   | next     | `Ending`  |
+| -------- | ---------------------------------------------------- | -------- | --------- |
+| none     | `Admission` finds devices, or devices and victims    | closing, or evicting | |
+| closing  | evictions become possible                            | evicting |           |
+| closing  | its node or pool is away                             | paused   |           |
+| closing  | no holder has left for `reopen_after`                | none     | STALLED   |
+| evicting | a check fails after a victim has begun to end        | paused   |           |
+| evicting | a victim is still live after `eviction_deadline`     | failed   | REFUSED   |
+| evicting | victims outlast their grace period by `reopen_after` | failed   | STALLED   |
+| both     | another check fails                                  | none     | UNFIT     |
+| both     | a higher priority takes the waiter's place           | failed   | OUTRANKED |
+| paused   | a check passes                                       | as before |          |
+| paused   | `eviction_deadline` has passed                       | failed   | UNFIT     |
+| any      | the claims of the waiter are allocated               | served   |           |
+| served   | a claim loses its allocation                         | as before |          |
+| served   | no bind for `reopen_after`                           | failed   | STALLED   |
+| any      | the waiter is bound or gone (:mod:`plans`)           | none     |           |
+| failed   | at once if nobody was evicted, or else after a rest  | none     |           |
+
+Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
+stand still. The waiter of a failed plan gets an Event if pods were evicted for it, and can only close.
+
+Each request follows from the observed objects. It is repeated until the watch shows its effect, so a new
+leader continues where the last one stopped.
+
+* A plan is stored first, for one resourceVersion of its pod. So no plan replaces one that was not seen.
+* Victims are evicted only while the stored plan names them, and the waiter would fit without them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
+from itertools import islice
+from typing import Final
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.features.preemption.admission import OUTRANKED, Admission
+from sharing_affinity.engine.features.preemption.holders import (
+    Allowance,
+    has_evicted,
+    holders_of,
+    live_victims,
+)
+from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of, note
+from sharing_affinity.engine.features.preemption.outlook import budget_against
+from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.reservations.table import Place
+from sharing_affinity.engine.reservations.view import expires
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.types import (
+    Changes,
+    Ending,
+    Evict,
+    LockPreemption,
+    PlanOrder,
+    PodKey,
+    Review,
+    StorePlan,
+    Victim,
+)
+from sharing_affinity.engine.workloads.objects import service_of
+from sharing_affinity.locks import DeviceId
+
+CHECK: Final = 10.0
+"""Seconds between two checks that a waiter still fits."""
+REPEAT: Final = 2.0
+"""Seconds until a request is repeated."""
+SETTLE: Final = 1.0
+"""Seconds until a closing is stored. Most end sooner in a busy cluster."""
+_CHECKS: Final = 20
+_STORES: Final = 2
+"""Limits for one review: checks, and writes that no eviction waits for. Allocations come first."""
+_UNFIT: Final = "the pod would not get enough devices there"
+
+
+class Execution:
+    """The steps of a plan that closes or evicts, at one moment."""
+
+    check_every = CHECK
+
+    def __init__(self, admission: Admission, plan: Plan, now: float) -> None:
+        self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
+
+    def is_allowed(self) -> bool:
+        """Check the plan against the operator's settings."""
+        mode, plan = self._state.options.lock_preemption, self._plan
+        evicts = mode == LockPreemption.EVICT and plan.waiter.preempts and not plan.content.replicas
+        return evicts if plan.victims else mode != LockPreemption.OFF
+
+    def follow(self) -> None:
+        """Follow the progress of the plan."""
+
+    def overdue(self) -> Ending | None:
+        """Check the deadlines of the evictions."""
+        options, plan = self._state.options, self._plan
+        deadline = max(plan.content.since, plan.restored_at) + options.eviction_deadline + plan.paused_for
+        if self._now >= deadline and live_victims(self._state, plan):
+            return Ending.REFUSED
+        return Ending.STALLED if self._now >= deadline + plan.grace + options.reopen_after else None
+
+    def next_victims(self) -> list[Pod]:
+        """List the pods to evict if the plan passes its check."""
+        return live_victims(self._state, self._plan)
+
+    def play(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
+        plan = self._plan
+        return carried_out(attempt, node, devices, plan.victims, moved=bool(plan.content.replicas))
+
+    def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
+        """Return what the waiter gets, or why no pod may be evicted now. Raises `NotReady`."""
+        return self.play(attempt, node, self._plan.devices)
+
+    def places(self) -> Sequence[Place]:
+        """List the other places that the plan needs."""
+        return ()
+
+    def is_stranded(self) -> bool:
+        """Check whether a pause would leave a victim's workload without a replica."""
+        return False
+
+    def why_stalled(self) -> str:
+        """Say what the plan has waited for in vain, if that is not the end of a holder."""
+        return ""
+
+
+class Supervisor:
+    def __init__(
+        self, admission: Admission, execution: Callable[[Admission, Plan, float], Execution]
+    ) -> None:
+        self._state, self._admission, self._plans = admission.plans.state, admission, admission.plans
+        self._execution = partial(execution, admission)
+        self._sent: dict[PodKey, tuple[str, StoredPlan | None, float]] = {}
+        """The last write of a pod's condition: resourceVersion, content and time."""
+        self._endings: list[Ending] = []
+        self._checks = 0
+
+    @property
+    def busy(self) -> bool:
+        """Whether :meth:`review` has to be called soon, also if nothing changes."""
+        return bool(self._plans.by_pod or self._plans.returning) or any(self._unstored())
+
+    def review(self, now: float) -> Review:
+        """End the plans that have failed, and return the requests that are due. A plan whose review raises
+        an error is ended too, so that the next review gets past it."""
+        self._checks = 0
+        orders: list[PlanOrder] = []
+        for plan in sorted(self._plans.by_pod.values(), key=lambda p: (not p.content.victims, p.check_at)):
+            try:
+                ending = self._advance(plan, now, orders)
+            except NotReady:
+                continue
+            except Exception:
+                plan.pause("the operator had an internal error", now)
+                self._admission.rest(plan, now, evicting=bool(plan.content.victims))
+                self._state.note(self._end(plan, Ending.UNFIT, now))
+                raise
+            if ending is not None:
+                self._state.note(self._end(plan, ending, now))
+        orders += self._stores(now)
+        review = Review(
+            tuple(orders), self._admission.closings, tuple(self._endings), len(self._plans.by_device)
+        )
+        self._admission.closings, self._endings = 0, []
+        return review
+
+    def _advance(self, plan: Plan, now: float, orders: list[PlanOrder]) -> Ending | None:
+        """Add the evictions of a plan that are due, or say why it has to end. Raises `NotReady`."""
+        state = self._state
+        if (served := state.is_served(plan.waiter)) != plan.served:
+            plan.served, plan.progress_at, plan.check_at = served, now, 0.0
+            state.note(plan.opened())
+            plan.pause("", now)
+        (execution := self._execution(plan, now)).follow()
+        outranked = self._follow_holders(plan, now)
+        if outranked and not plan.content.victims:
+            return Ending.OUTRANKED
+        if (ending := self._overdue(plan, execution, now)) is not None or served:
+            return ending
+        victims: list[Pod] = []
+        if plan.stored and now >= plan.evict_at:
+            victims = execution.next_victims()
+        if not (outranked or ((victims or now >= plan.check_at) and self._checks < _CHECKS)):
+            return None
+        self._checks += 1
+        ending = self._check(plan, execution, now, outranked=outranked)
+        if ending is None and victims and not plan.problem and self._may_start(plan, victims):
+            plan.sent_at, plan.evict_at = now, now + REPEAT
+            orders.append(self._evictions(plan, victims))
+        execution.follow()
+        return ending
+
+    def _follow_holders(self, plan: Plan, now: float) -> bool:
+        """Note the progress. Returns whether a pod of higher priority has joined."""
+        state, before = self._state, plan.holders
+        holds = (hold for device in plan.content.devices for hold in state.ledger.occupancy(device).holds)
+        if before is not None and before.keys() == {hold.uid for hold in holds}:
+            return False
+        holders = holders_of(state, plan.content.devices)
+        plan.holders = {h.claim.meta.uid: any(map(service_of, h.pods + h.leaving)) for h in holders}
+        plan.grace = max([plan.grace, *(pod.grace for h in holders for pod in h.pods + h.leaving)])
+        left = [before[uid] for uid in before.keys() - plan.holders.keys()] if before is not None else []
+        # A service that replaces its holders makes no progress.
+        if not all(left) or len(holders) < plan.fewest:
+            plan.progress_at, plan.fewest = now, min(plan.fewest, len(holders))
+        if (left or before is None) and not plan.served and plan.waiter.key in state.pending:
+            state.pending.put(plan.waiter)  # without a back-off
+        joined = [
+            pod for h in holders if before is not None and h.claim.meta.uid not in before for pod in h.pods
+        ]
+        return not plan.served and any(pod.priority > plan.waiter.priority for pod in joined)
+
+    def _overdue(self, plan: Plan, execution: Execution, now: float) -> Ending | None:
+        if plan.problem:
+            return None
+        if plan.served or not plan.victims:
+            return Ending.STALLED if now >= plan.progress_at + self._state.options.reopen_after else None
+        return execution.overdue()
+
+    def _check(self, plan: Plan, execution: Execution, now: float, *, outranked: bool) -> Ending | None:
+        """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
+        state, pod, content = self._state, plan.waiter, plan.content
+        if (content.victims and content.evicted) or not execution.is_allowed():
+            return Ending.UNFIT
+        if plan.like is None and content.since > now + CHECK:
+            return Ending.UNFIT
+        away, told = _absence(state, plan, execution.places()), (plan.problem, plan.preempted)
+        problem = away or self._admission.attempt(
+            pod.key, now, partial(self._problem, plan, execution), soon=True
+        )
+        plan.pause(_UNFIT if problem is None else problem, now)
+        if told != (plan.problem, plan.preempted) and pod.key in state.pending:
+            state.pending.put(pod)  # its answer has changed
+        if plan.problem and outranked:
+            return Ending.OUTRANKED
+        patient = has_evicted(state, plan) if content.victims else away and plan.like is not None
+        patient = patient and (bool(away) or not execution.is_stranded())
+        if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
+            return Ending.UNFIT
+        plan.check_at = now + (REPEAT if plan.problem else execution.check_every)
+        plan.evict_at = plan.check_at if plan.problem else plan.evict_at
+        if self._admission.may_escalate(pod, now):
+            self._admission.offer(pod)  # a budget may allow evictions now
+        return None
+
+    def _problem(self, plan: Plan, execution: Execution, attempt: Attempt) -> str:
+        """Why the waiter would not get its devices. Empty: it would."""
+        state, content = self._state, plan.content
+        node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
+        # The plan may take its own devices. A closing also outlasts the restarts on them.
+        attempt = attempt.overriding(lambda one: one is plan or (not victims and expires(one)))
+        if plan.like is None and self._admission.displaced(attempt.pod, devices) != []:
+            return "the namespace has closed more than its share of the devices"
+        if not self._admission.is_within_limits(attempt, [device for device, _ in plan.holds]):
+            return "the namespace has reached its lock limit"
+        outcome = execution.check(attempt, node)
+        if isinstance(outcome, str):
+            return outcome
+        if attempt.pod.group or outcome is None:
+            verdict = attempt.verdicts.get(node.name)
+            return f"node {node.name} does not fit ({verdict.reason})" if verdict else _UNFIT
+        # A plan that this leader did not make has to need each device that its waiter does not get.
+        if plan.like is None and (not victims or live_victims(state, plan)):
+            for device in devices - devices_of(outcome.solution):
+                smaller = execution.play(attempt, node, devices - {device})
+                if smaller is not None and smaller.costs_no_more(outcome):
+                    return _UNFIT
+        note(plan, attempt, outcome)
+        return ""
+
+    def _may_start(self, plan: Plan, victims: list[Pod]) -> bool:
+        """The first eviction needs budgets for all. Later ones only finish what has begun."""
+        begun = len(victims) < len(plan.content.victims)
+        return begun or Allowance.beside_plans(self._plans, plan).obstacle(victims) is None
+
+    def _evictions(self, plan: Plan, victims: list[Pod]) -> Evict:
+        """Pods with a budget come first. If one is refused, the others have not been evicted in vain."""
+        budgets_of = Allowance(self._state).of
+        victims = sorted(victims, key=lambda pod: (not budgets_of(pod), pod.key))
+        untried = [] if has_evicted(self._state, plan) else live_victims(self._state, plan)
+        return Evict(plan.waiter.key, _named(victims), _named(untried))
+
+    def _end(self, plan: Plan, ending: Ending, now: float) -> Changes:
+        self._endings.append(ending)
+        if ending in (Ending.REFUSED, Ending.STALLED) and not plan.served:
+            self._admission.rest(plan, now, evicting=False)
+        if ending is Ending.STALLED and (why := self._execution(plan, now).why_stalled()):
+            self._admission.rest(plan, now, evicting=True)
+            return self._admission.end(plan, now, why, NoticeReason.REOPENED)
+        if ending is Ending.REFUSED:
+            self._admission.rest(plan, now, evicting=True)
+            remaining = live_victims(self._state, plan)
+            why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
+            if budget := budget_against(
+                self._state, remaining[:1] if plan.content.replicas else remaining, plan.waiter
+            ):
+                why += f", and {budget} does not allow it"
+            return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
+        if ending is Ending.STALLED:
+            return self._admission.end(plan, now, "the holders do not leave", NoticeReason.REOPENED)
+        return self._admission.end(
+            plan, now, OUTRANKED if ending is Ending.OUTRANKED else plan.problem or _UNFIT
+        )
+
+    def _unstored(self) -> Iterator[tuple[Pod, StoredPlan | None]]:
+        """The pods whose condition differs from their plan."""
+        plans = self._plans
+        for pod in ({key: plan.waiter for key, plan in plans.by_pod.items()} | plans.with_condition).values():
+            plan = plans.by_pod.get(pod.key) or plans.returning.get(pod.meta.uid)
+            wanted = plan.content if plan is not None else None
+            if wanted is None and pod.meta.uid in plans.evicted and not pod.node_name:
+                wanted = StoredPlan(pod.plan.since if pod.plan else 0.0, evicted=True)
+            wanted = wanted if self._state.options.store_plans else None
+            if wanted != pod.plan and not pod.meta.deleting and not pod.finished:
+                yield pod, wanted
+
+    def _stores(self, now: float) -> list[StorePlan]:
+        urgent: list[StorePlan] = []
+        others: list[StorePlan] = []
+        self._sent = {key: sent for key, sent in self._sent.items() if now < sent[2] + REPEAT}
+        for pod, wanted in self._unstored():
+            order = StorePlan(pod.key, pod.meta.resource_version, wanted)
+            if self._sent.get(pod.key, ())[:2] == (order.resource_version, wanted):
+                continue
+            if wanted is not None and wanted.victims:
+                urgent.append(order)
+            elif wanted is None or not wanted.devices or now >= wanted.since + SETTLE:
+                others.append(order)
+        due = [*islice(urgent, _CHECKS), *islice(others, _STORES)]
+        self._sent |= {order.pod: (order.resource_version, order.plan, now) for order in due}
+        return due
+
+
+def _named(pods: list[Pod]) -> tuple[Victim, ...]:
+    return tuple(Victim(*pod.key, pod.meta.uid) for pod in pods)
+
+
+def _absence(state: ClusterState, plan: Plan, moves: Sequence[Place]) -> str:
+    """What a plan misses, as during the restart of a kubelet or a driver."""
+    for node in (plan.content.node, *(move.node for move in moves)):
+        if node not in state.nodes:
+            return f"node {node} is missing"
+    for driver, name, _ in (*plan.content.devices, *(device for move in moves for device, _ in move.holds)):
+        if (pool := state.pools.get((driver, name))) is None or not pool.usable:
+            return f"pool {name} is missing or unusable"
+    return ""

@@ -1,0 +1,178 @@
+"""Tries repacking for a refused pod before evictions and closing, because it costs no pod its place.
+
+Nobody moves, and nobody is evicted, for a pod whose room is coming (:mod:`coming_room`).
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.evaluations import Steps, coarser
+from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.planner import (
+    NODES,
+    Option,
+    Planner,
+    Search,
+    UnfinishedError,
+)
+from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
+from sharing_affinity.engine.features.repacking.planner import RepackPlanner
+from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
+from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.types import Changes, PodKey
+from sharing_affinity.engine.workloads.reader import RECENT
+
+REPACKINGS: Final = 8
+"""The most plans that repack at one time. Each decision has to leave room for their moves."""
+RETRY: Final = 30.0
+"""Seconds until repacking is tried again for a pod. The end of any other pod may have made it possible."""
+SURVEYS: Final = 2.0
+"""Seconds for which waiting pods share a survey of the devices that can be emptied."""
+SURVEY_STEP: Final = 100
+"""Pools, locks and devices to look at in one step of a survey."""
+READING: Final = 10.0
+"""Seconds after which no further workloads are read for a pod. The next try begins at other nodes."""
+
+
+class _UnreadError(Exception):
+    """Workloads have to be read before a plan can be made."""
+
+
+class RepackAdmission(Admission):
+    plans: RepackPlans
+
+    def __init__(self, plans: RepackPlans, placer: Placer) -> None:
+        super().__init__(plans, placer)
+        self._began: dict[PodKey, float] = {}
+        self._reading: dict[PodKey, dict[str, Search]] = {}
+        self._reads = 0
+        """When planning began for pods, those that wait for reads, and `WorkloadObjects.revision` then."""
+        self._survey: tuple[float, int, Survey] = (float("-inf"), 0, {})
+        """With its time, and `RepackPlans.revision`."""
+        self._surveying: tuple[Steps[Survey], int, set[PodKey]] | None = None
+        self._surveyed: set[PodKey] = set()
+        """The pods that were queued when the survey began. It is recent enough for them."""
+
+    @property
+    def busy(self) -> bool:
+        return super().busy or self._has_read()
+
+    def _has_read(self) -> bool:
+        return bool(self._reading) and self._reads != self._state.workload_objects.revision
+
+    def next_chance(self, pod: Pod, now: float) -> float:
+        return min(super().next_chance(pod, now), now + RETRY)
+
+    def may_escalate(self, pod: Pod, now: float) -> bool:
+        return self.may_disrupt(pod, now)
+
+    def step(self, now: float) -> Changes | None:
+        state = self._state
+        if self._has_read():
+            reading, self._reading, self._reads = self._reading, {}, state.workload_objects.revision
+            for key, searches in reading.items():
+                if key in state.pending:
+                    self.offer(state.pods[key], searches)
+                else:
+                    del self._began[key]
+            return Changes()
+        if not self._order:
+            return super().step(now)
+        self._began.setdefault(key := self._order[0][2], now)
+        self._reading.pop(key, None)
+        before = {name: replace(one, left=[*one.left]) for name, one in self._queued[key].items()}
+        try:
+            return super().step(now)
+        except _UnreadError:
+            self._reading[key], self._offset = (
+                before,
+                self._offset - NODES * (not before),
+            )  # to repeat the step
+            return Changes()
+        finally:
+            if key not in self._queued and key not in self._reading:
+                del self._began[key]
+                self._surveyed.discard(key)
+                if key in state.pending:  # also after an error: the plan for new nodes waits for this answer
+                    self.plans.helps.setdefault(key, False)
+
+    def _option(
+        self,
+        attempt: Attempt,
+        planner: Planner,
+        has_closing: bool,
+        searches: dict[str, Search],
+        evicts: bool = True,
+    ) -> Option | None:
+        repacks = self.may_disrupt(attempt.pod, attempt.now) and len(self.plans.active) < REPACKINGS
+        option, coming = self._repacking(attempt, searches) if repacks else (None, False)
+        return option or super()._option(attempt, planner, has_closing, searches, evicts=not coming)
+
+    def _repacking(self, attempt: Attempt, searches: dict[str, Search]) -> tuple[Option | None, bool]:
+        """Find the best moves, and whether the pod's room is coming without them."""
+        now, began = attempt.now, self._began[attempt.pod.key]
+        repacker = Repacker(self.plans, self.placer, now, began - RECENT)
+        survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
+        self._offset += NODES * (not searches)
+        scope = self.scope(now, NODES, searches)
+        # Few devices are all tried. Then the same one wins among equals as in a simulation.
+        planner = RepackPlanner(
+            self.plans, attempt, scope if len(survey) > NODES // 4 else scope._replace(offset=0)
+        )
+        try:
+            option = planner.to_repack(repacker, survey)
+            coming = option is not None and is_room_coming(self.placer, attempt, repacker.workloads, now)
+        except UnfinishedError:
+            self._await_reads(repacker, now < began + READING)
+            raise
+        self._await_reads(repacker, now < began + READING)
+        return None if coming else option, coming
+
+    def _await_reads(self, repacker: Repacker, has_time: bool) -> None:
+        if repacker.workloads.awaited and has_time:
+            raise _UnreadError
+
+    def _recent_survey(self, pod: Pod, repacker: Repacker, now: float) -> Survey:
+        """Return a survey that is recent enough for a pod, or take a step of a new one."""
+        at, revision, survey = self._survey
+        exact = super().may_escalate(pod, now)  # nobody is evicted because a survey is outdated
+        unchanged = now == at and revision == self.plans.revision
+        if pod.key in self._surveyed or (not exact and (unchanged or at < now < at + SURVEYS)):
+            return survey
+        new = coarser(repacker.survey_steps(), SURVEY_STEP), self.plans.revision, {pod.key, *self._queued}
+        (steps, revision, pods), self._surveying = self._surveying or new, None  # also after an error
+        try:
+            next(steps)
+        except StopIteration as end:
+            self._survey = now, revision, end.value
+            self._surveyed = pods if steps is not new[0] else set()
+            if pod.key in pods:
+                return self._survey[2]
+        else:
+            self._surveying = steps, revision, pods
+        raise UnfinishedError
+
+    def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
+        repacker, movers = (
+            Repacker(self.plans, self.placer, attempt.now),
+            [move.mover for move in option.moves],
+        )
+        replicas = {one.pod.owner_uid: len(repacker.siblings(one.pod)) for one in movers}
+        content = self._content(attempt, option)._replace(
+            replicas=tuple(sorted(replicas.items())), together=repacker.together(movers)
+        )
+        if isinstance(plan := self.plans.new(attempt.pod, content, attempt.now), RepackPlan):
+            plan.moves = option.moves
+        return plan
+
+    def _planned(self, pod: Pod, serving: list[Plan]) -> None:
+        """Note whether repacking helps. The plan for new nodes depends on it."""
+        helps = any(isinstance(plan, RepackPlan) for plan in serving)
+        self._state.pending.revision += self.plans.helps.get(pod.key) != helps
+        self.plans.helps[pod.key] = helps

@@ -1,0 +1,43 @@
+"""Finds out whether a refused pod gets room without help. Then nobody moves for it."""
+
+from __future__ import annotations
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
+from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.workloads.reader import Replicas, Workloads
+
+
+def is_room_coming(placer: Placer, attempt: Attempt, workloads: Workloads, now: float) -> bool:
+    """Whether to wait instead of moving pods. This looks at all pods. Raises `Abort` and `NotReady`."""
+    state, pod = attempt.state, attempt.pod
+    if (rollout := workloads.rollout(pod)) is not None and missing(state, rollout) < 0:
+        return True  # its Deployment will remove an old pod without waiting for this one
+    return is_served_soon(placer, state, pod, now) or any(
+        (outcome := without(attempt, state.nodes[node], *leaving)) is not None and not outcome.preempted.pods
+        for node, leaving in _leaving(state, now).items()
+        if node in state.nodes and attempt.fixed(state.nodes[node]) is None
+    )
+
+
+def missing(state: ClusterState, replicas: Replicas) -> int:
+    """Count the wanted pods that have no devices."""
+    return replicas.wanted - sum(bool(pod.node_name) or state.is_served(pod) for pod in replicas.live)
+
+
+def _leaving(state: ClusterState, now: float) -> dict[str, tuple[list[Holder], list[Pod]]]:
+    """By node, the claims whose pod has ended, and the pods that are ending and not stuck."""
+    found: dict[str, tuple[list[Holder], list[Pod]]] = {}
+    overdue = now - state.options.reopen_after
+    for pod in state.pods.values():
+        if pod.meta.deleting and (parse_time(pod.meta.deletion_time) or now) > overdue:
+            found.setdefault(pod.node_name, ([], []))[1].append(pod)
+    devices = {device for key in state.idle for device in state.ledger.devices_of(state.claims[key].meta.uid)}
+    for holder in holders_of(state, devices):
+        if holder.ending and holder.claim.key in state.idle and (allocation := holder.claim.allocation):
+            found.setdefault(allocation.node or "", ([], []))[0].append(holder)
+    return found

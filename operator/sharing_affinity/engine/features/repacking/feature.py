@@ -1,0 +1,61 @@
+"""Attaches repacking to the core. With `--repack`, it takes the place of `Preemption`, which it includes."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.evaluations import Evaluations, final_answer
+from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.feature import Preemption
+from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
+from sharing_affinity.engine.features.repacking.admission import RepackAdmission
+from sharing_affinity.engine.features.repacking.moving import Moving
+from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Review
+from sharing_affinity.engine.workloads.reader import RECENT
+
+
+def _execution(admission: Admission, plan: Plan, now: float) -> Execution:
+    return Moving(admission, plan, now) if isinstance(plan, RepackPlan) else Execution(admission, plan, now)
+
+
+class Repacking(Preemption):
+    plans: RepackPlans
+
+    def __init__(self, state: ClusterState, placer: Placer) -> None:
+        self._state, self.plans = state, RepackPlans(state)
+        self.admission = RepackAdmission(self.plans, placer)
+        self._supervisor = Supervisor(self.admission, _execution)
+
+    def new_leader(self, now: float) -> None:
+        """Also find the places of the stored moves again, before any pod can take them."""
+        super().new_leader(now)
+        self.plans.moved = self.plans.freed = 0  # the last leader has counted them
+        for plan in self.plans.active:
+            with suppress(Exception):  # the first review meets the same error, and ends the plan
+                if plan.pod and (node := self._state.nodes.get(plan.content.node)):
+                    rehearse = partial(Moving(self.admission, plan, now).rehearse, node=node)
+                    ask = partial(self.admission.placer.attempt, plan.pod, now, rehearse, soon=True)
+                    final_answer(ask, Evaluations(self._state).run)
+
+    def likeness(self, pod: Pod) -> Hashable:
+        """The replacement of a moved pod shares no refusal."""
+        has_place = self.plans.active and View(self._state.reservations, pod, 0.0).own_places()
+        return pod.key if has_place else super().likeness(pod)
+
+    def review(self, now: float) -> Review:
+        plans = self.plans
+        for plan in plans.active:
+            plan.reserve(now - RECENT)  # has the workloads read again, which may have been scaled
+        self._state.note(plans.end_returns(now))
+        review = replace(super().review(now), moved=plans.moved, repacked=plans.freed)
+        plans.moved = plans.freed = 0
+        return review

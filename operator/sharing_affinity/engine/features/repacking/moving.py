@@ -1,0 +1,133 @@
+"""The steps that only a plan that repacks has. Each follows from its phase (:mod:`phases`).
+
+The plan evicts one victim at a time, and its deadlines count from the last move. It also fails if a
+replacement has no room, and no node or pool is away.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from math import inf
+from typing import Final
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.holders import live_victims
+from sharing_affinity.engine.features.preemption.outcome import Outcome
+from sharing_affinity.engine.features.preemption.supervisor import REPEAT, Execution
+from sharing_affinity.engine.features.repacking.coming_room import is_room_coming, missing
+from sharing_affinity.engine.features.repacking.phases import Phase
+from sharing_affinity.engine.features.repacking.plans import RepackPlan
+from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.relocation import Mover, mover_of
+from sharing_affinity.engine.reservations.table import Place
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.types import Ending
+from sharing_affinity.engine.workloads.reader import RECENT, Replicas
+
+NO_ROOM: Final = "a replacement has no room on other devices"
+
+
+class Moving(Execution):
+    check_every = REPEAT
+    _plan: RepackPlan
+
+    def __init__(self, admission: Admission, plan: RepackPlan, now: float) -> None:
+        super().__init__(admission, plan, now)
+        self._repacker, self.phase = partial(Repacker, admission.plans, admission.placer), plan.phase(now)
+        order = plan.content.victims
+        self._victims = sorted(live_victims(self._state, plan), key=lambda pod: order.index(pod.meta.uid))
+
+    def is_allowed(self) -> bool:
+        return True
+
+    def follow(self) -> None:
+        """Restart the deadlines after a move, and wake the pods that the progress concerns."""
+        plan, state = self._plan, self._state
+        if self.phase in (Phase.DUE, Phase.DONE) and len(self._victims) < plan.fewest_victims:
+            plan.fewest_victims, plan.progress_at, plan.evict_at = len(self._victims), self._now, 0.0
+        places = [(move.node, *(device for device, _ in move.holds)) for move in plan.open()]
+        news = self.phase, places, bool(plan.problem), [missing(state, one) for one in plan.owed()]
+        if news != plan.announced:
+            plan.announced = news
+            plan.wake()
+            state.note(plan.released() if plan.owes() else plan.opened())
+
+    def places(self) -> Sequence[Place]:
+        return [Place(mover.pod, node, holds) for mover, node, holds in self._plan.open()]
+
+    def why_stalled(self) -> str:
+        lacks = "has not become ready" if self.phase is Phase.STARTING else "is missing, or has no node"
+        return f"a replacement {lacks}" if self.phase in (Phase.ENDING, Phase.OWED, Phase.STARTING) else ""
+
+    def overdue(self) -> Ending | None:
+        options, waited = self._state.options, self._now - self._plan.progress_at
+        if self.phase is Phase.DUE:
+            return Ending.REFUSED if waited >= options.eviction_deadline else None
+        min_ready = max(replicas.min_ready for replicas in self._plan.workloads())
+        return Ending.STALLED if waited >= self._plan.grace + min_ready + options.reopen_after else None
+
+    def is_stranded(self) -> bool:
+        """Whether a replacement has had no room in two checks. At the first, it may have lacked a volume."""
+        waits = self._plan.problem == NO_ROOM or (self._plan.problem and self.phase is Phase.OWED)
+        return bool(waits and self._now > self._plan.paused_at and self._plan.unplaced())
+
+    def next_victims(self) -> list[Pod]:
+        """The pod to evict if the plan passes its check. Its workloads were read after it became due."""
+        plan, now = self._plan, self._now
+        due_at = max(min(plan.due_at, now), now - RECENT)
+        repacker, plan.due_at = self._repacker(now, due_at), inf
+        if self.phase is not Phase.DUE or not repacker.is_allowed(self._victims, self._plan):
+            return []
+        repacker.objection(self._victims, self._plan.content.victims)  # asks for the reads; `check` judges
+        if repacker.workloads.awaited:
+            plan.due_at = due_at
+            return []
+        return self._victims[:1]
+
+    def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
+        """What the waiter gets, or why no pod may move now. Raises `NotReady`."""
+        outcome = self.rehearse(attempt, node)
+        if {pod.meta.uid for pod in self._victims} != self._plan.remaining():
+            return "the holders have changed"
+        if self.phase is not Phase.DUE:
+            return outcome
+        repacker = self._repacker(self._now)
+        if stay := repacker.objection(self._victims, self._plan.content.victims):
+            problem = f"a holder has to stay, because {stay}"
+        elif is_room_coming(self._admission.placer, attempt, repacker.workloads, self._now):
+            problem = "the pod gets room without a move"
+        else:
+            return outcome
+        if repacker.workloads.awaited:
+            raise NotReady(())
+        return problem
+
+    def rehearse(self, attempt: Attempt, node: Node) -> Outcome | str | None:
+        """Find places for the replacements again. Returns what the waiter gets, or `NO_ROOM`."""
+        content, repacker = self._plan.content, self._repacker(attempt.now, -inf)
+        under_way = filter(None, map(self._stand_in, self._plan.unplaced()))
+        movers = [*under_way, *map(repacker.mover, self._victims)]
+        attempt = attempt.overriding(lambda reservation: reservation is self._plan)
+        moves, outcome = repacker.play(attempt, node, content.devices, movers, content.together)
+        if moves is None:
+            return NO_ROOM
+        self._plan.moves = tuple(moves)
+        return outcome
+
+    def _stand_in(self, replicas: Replicas) -> Mover | None:
+        """The replacement that a controller has made, or else the pod that it is to replace."""
+        state, victims = self._state, self._plan.content.victims
+        for pod in replicas.live:
+            if pod.key in state.pending and not state.is_served(pod):
+                claims = state.claims_of(pod)
+                if len(claims) == len({entry.claim or entry.name for entry in pod.claims}):
+                    return mover_of(state, pod)
+        known = (move.mover for move in self._plan.open())
+        ending = (mover_of(state, p) for p in replicas.pods if p.meta.deleting and p.meta.uid in victims)
+        running = {pod.meta.uid for pod in replicas.live if pod.node_name or state.is_served(pod)}
+        left = (one for one in (*known, *ending) if one.claims and one.pod.meta.uid not in running)
+        return next((one for one in left if workload_of(one.pod) == replicas.workload), None)

@@ -1,0 +1,62 @@
+"""Finds the fewest moves that free devices for a refused pod."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from sharing_affinity.api import Node
+from sharing_affinity.engine.features.preemption.holders import Holder
+from sharing_affinity.engine.features.preemption.planner import FULL, Cost, Option, Planner
+from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
+from sharing_affinity.locks import DeviceId
+
+_READS: Final = 60
+"""Controllers and templates to ask for in one search."""
+
+
+class RepackPlanner(Planner):
+    def to_repack(self, repacker: Repacker, survey: Survey) -> Option | None:
+        """The fewest moves. The survey may be outdated."""
+        self._begin(evicts=False)
+        nodes = {device.node for _, device in survey.values()}
+        on_node = partial(self._repack_on, repacker, survey)
+
+        def is_final(best: Option | None) -> bool:
+            """No plan moves fewer pods than one, and no further node is judged without its workloads."""
+            return (best is not None and len(best.moves) == 1) or len(repacker.workloads.awaited) >= _READS
+
+        return self._best("repack", on_node, None if "" in nodes else nodes, is_final) if survey else None
+
+    def _repack_on(
+        self, repacker: Repacker, survey: Survey, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost
+    ) -> Option | None:
+        if len(repacker.workloads.awaited) >= _READS or self._attempt.fixed(node):
+            return None
+        movers = {
+            device: holders
+            for device in held
+            if device in survey and (sum(len(holder.pods) for holder in held[device]),) < bound
+            if not (self._rests(device, True) or self._has_own_keys(device))
+            if (holders := repacker.movers(*survey[device]))
+        }
+        best: Option | None = None
+        for devices in self._sets(list(movers)):
+            moving = {mover.pod.key: mover for device in devices for mover in movers[device]}
+            pods = [mover.pod for mover in moving.values()]
+            if not pods or (len(pods),) >= bound or not repacker.is_allowed(pods):
+                continue
+            if not self._needs_help(node):
+                return None
+            found = self._try(node, (holder for device in devices for holder in held[device]))
+            if found is None or (option := self._option(node, devices, found, pods, moved=True)) is None:
+                continue
+            self._searches += FULL * len(option.victims)
+            chosen = [moving[pod.key] for pod in option.victims]
+            moves, outcome = repacker.play(
+                self._attempt, node, option.devices, chosen, repacker.together(chosen)
+            )
+            if moves and outcome is not None:
+                bound = (len(moves),)
+                best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))
+        return best

@@ -1,0 +1,252 @@
+"""The plans that repack, and the reservations for their moves.
+
+1. While a plan owes a replica to a workload (:mod:`phases`), each waiting pod of that workload is the
+   *replacement*. It gets the place of the move, and no other pod gets that place.
+2. Meanwhile the plan's devices are open to nobody, and count for the lock limit of that workload.
+3. The waiter itself is kept out until the last replacement is bound.
+4. If the plan ends while it owes a replica, it is *returning*: its devices are open to that replica alone,
+   for the grace period and `reopen_after` at most.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field
+from math import inf
+from typing import Final
+
+from sharing_affinity.api import KeyMap, Pod
+from sharing_affinity.api.controllers import Ref, workload_of
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans
+from sharing_affinity.engine.features.repacking import phases
+from sharing_affinity.engine.features.repacking.coming_room import missing
+from sharing_affinity.engine.features.repacking.past_moves import PastMoves
+from sharing_affinity.engine.features.repacking.phases import Phase
+from sharing_affinity.engine.hints import plan_ended, room_left
+from sharing_affinity.engine.relocation import Move
+from sharing_affinity.engine.reservations.table import Place, Reservation
+from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Changes, PodKey
+from sharing_affinity.engine.workloads.reader import Lineage, Replicas
+from sharing_affinity.locks import DeviceId
+
+IN_FLIGHT: Final = 5.0
+"""Seconds for which an ordered eviction may still show up."""
+
+
+@dataclass(eq=False)
+class RepackPlan(Plan):
+    """``moves`` are in their order."""
+
+    plans: RepackPlans
+    origins: frozenset[DeviceId] = frozenset()
+    moves: tuple[Move, ...] = ()
+    lineages: dict[str, Lineage | None] = field(default_factory=dict)
+    """The names of the controllers, by UID. They are needed also when no pod is left to show them."""
+    moved: dict[Ref, MovedWorkload] = field(default_factory=dict)
+    announced: object = None
+    """What waiting pods were last woken for."""
+    fewest_victims: int = 1 << 30
+    """The number of victims that were left when the deadlines last began."""
+    due_at: float = inf
+    """Since when an eviction waits for its workloads to be read again."""
+
+    def workloads(self, since: float = -inf) -> list[Replicas]:
+        reader, lineages = self.plans.state.workloads(since), self.lineages
+        for uid, _ in self.content.replicas:
+            lineages[uid] = lineages.get(uid) or reader.lineage(uid)
+        return [reader.replicas(lineages[uid] or Lineage.by_uid(uid), n) for uid, n in self.content.replicas]
+
+    def reserve(self, since: float = -inf) -> None:
+        """Add a reservation for each workload whose name has become known."""
+        for workload in (one.workload for one in self.workloads(since) if one.workload not in self.moved):
+            self.moved[workload] = MovedWorkload(self, workload)
+            self.plans.state.reservations.add(self.moved[workload])
+
+    def phase(self, now: float) -> Phase:
+        return phases.phase(self.content, self.workloads(), now)
+
+    def remaining(self) -> set[str]:
+        return phases.remaining(self.content, self.workloads())
+
+    def owed(self) -> list[Replicas]:
+        return phases.owed(self.content, self.workloads())
+
+    def unplaced(self) -> list[Replicas]:
+        """List the workloads whose replacement has no devices."""
+        return [replicas for replicas in self.owed() if missing(self.plans.state, replicas) > 0]
+
+    def goes_on(self) -> bool:
+        """Check whether the waiter still needs the devices."""
+        return not (self.content.has_failed or self.plans.state.is_served(self.waiter))
+
+    def open(self) -> list[Move]:
+        """List the moves whose replacement needs its place: those under way, and then those to come."""
+        remaining = self.remaining()
+        coming = [move for move in self.moves if move.mover.pod.meta.uid in remaining]
+        begun = {workload_of(move.mover.pod): move for move in self.moves if move not in coming}
+        under_way = [begun[one.workload] for one in self.unplaced() if one.workload in begun]
+        return under_way + coming if self.goes_on() else under_way
+
+    def replaces(self, pod: Pod) -> Replicas | None:
+        """Return the workload of a waiting pod, if the plan owes it a replica."""
+        if pod.node_name or not (pod.owner_uid and pod.claims):
+            return None
+        return next((one for one in self.owed() if one.workload == workload_of(pod)), None)
+
+    def has_devices(self) -> bool:
+        """Check whether the waiter holds one of the devices."""
+        claims = {(self.waiter.meta.namespace, entry.claim) for entry in self.waiter.claims}
+        holds = (hold for device in self.devices for hold in self.plans.state.ledger.occupancy(device).holds)
+        return any((hold.namespace, hold.claim) in claims for hold in holds)
+
+    def owes(self) -> bool:
+        return self.content.has_failed or (
+            bool(self.sent_at > NEVER or self.owed()) and not self.has_devices()
+        )
+
+    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+        if view.pod.key == self.pod:
+            return self.phase(view.now) is not Phase.DONE
+        if self.owes():
+            return self.goes_on() or not self.replaces(view.pod)
+        return super().closes(view, device, keys)
+
+    def finding(self) -> Finding:
+        returns = "the replacement of a moved pod may return to it"
+        return Cause.KEPT_OUT(values=returns) if self.content.has_failed else super().finding()
+
+    def opened(self) -> Changes:
+        return self.released() | super().opened()
+
+    def released(self) -> Changes:
+        """Return the changes when the places of the moves are no longer reserved."""
+        hints = (
+            room_left(m.node) | self.plans.state.freed(device for device, _ in m.holds) for m in self.moves
+        )
+        return Changes(frozenset().union(*hints))
+
+    def note_eviction(self, pod: Pod, now: float) -> str:
+        super().note_eviction(pod, now)
+        self.plans.past.note(pod.meta.namespace, now)
+        self.plans.moved += 1
+        return "; its replacement has room elsewhere"
+
+    def wake(self) -> None:
+        """Decide again on the pods that may be replacements, and on the waiter."""
+        state, pods = self.plans.state, (pod for replicas in self.workloads() for pod in replicas.live)
+        for key in (self.waiter.key, *(pod.key for pod in pods if not state.is_served(pod))):
+            if key in state.pending:
+                state.pending.put(state.pods[key])
+
+
+class MovedWorkload(Reservation):
+    """The places for the replicas that a plan moves, and their way back. No priority takes them."""
+
+    has_places, keeps_counters, priority = True, False, 1 << 31
+
+    def __init__(self, plan: RepackPlan, workload: Ref) -> None:
+        self._plan: RepackPlan = weakref.proxy(plan)
+        self.owner, self.devices = workload, plan.devices
+
+    def finding(self) -> Finding:
+        return Cause.KEPT_FOR_SUCCESSORS(values=f"a pod of {self.owner} returns to it if its move fails")
+
+    def counts_for(self, view: View) -> bool:
+        return view.workload != self.owner and any(one.workload == self.owner for one in self._plan.owed())
+
+    def _open(self) -> list[Place]:
+        moves = (move for move in self._plan.open() if workload_of(move.mover.pod) == self.owner)
+        return [Place(mover.pod, node, holds) for mover, node, holds in moves]
+
+    def places(self, pod: Pod | None) -> Sequence[Place]:
+        """A plan's moves do not block its own pod, its victims, or their replacements."""
+        plan = self._plan
+        if pod is not None and (pod.key == plan.pod or pod.meta.uid in plan.victims or plan.replaces(pod)):
+            return ()
+        places = self._open()
+        return [*places, *(Place(one.pod, plan.content.node) for one in places if plan.content.has_failed)]
+
+    def place_for(self, pod: Pod) -> tuple[Sequence[Place], bool] | None:
+        """During a scale-up, replicas may use other nodes."""
+        plan = self._plan
+        replicas = plan.replaces(pod) if workload_of(pod) == self.owner else None
+        if replicas is None or (lacking := missing(plan.plans.state, replicas)) <= 0:
+            return None
+        return self._open()[:1], lacking == 1 and not plan.problem and plan.goes_on()
+
+
+class RepackPlans(Plans):
+    def __init__(self, state: ClusterState) -> None:
+        super().__init__(state)
+        self.past = PastMoves()
+        self.active: list[RepackPlan] = []
+        self.helps: dict[PodKey, bool] = {}
+        """For the refused pods that were planned for: whether repacking will serve them."""
+        self.revision = 0
+        """Grows with each change of a pod."""
+        self.moved = self.freed = 0
+        """The pods that were evicted, and the devices that waiters have got, since the last review."""
+
+    def new(self, waiter: Pod, content: StoredPlan, now: float) -> Plan:
+        if not (content.victims and content.replicas):
+            return super().new(waiter, content, now)
+        origins = frozenset(content.devices).union(*(self.past.origins.get(v, ()) for v in content.victims))
+        return RepackPlan(weakref.proxy(self), waiter, content, now, origins=origins)
+
+    def begin(self, plan: Plan) -> Changes:
+        if isinstance(plan, RepackPlan):
+            self.active.append(plan)
+            plan.reserve()  # learns the names of the controllers while their pods exist
+        return super().begin(plan)
+
+    def _wind_up(self, plan: Plan, now: float) -> Changes:
+        if isinstance(plan, RepackPlan):
+            plan.content = plan.content._replace(evicted=True)
+            pods = (pod for replicas in plan.workloads() for pod in replicas.pods)
+            plan.progress_at, plan.grace = now, max([plan.grace, *(pod.grace for pod in pods)])
+            plan.wake()
+            if self._is_returning(plan, now):
+                self.returning[plan.waiter.meta.uid] = plan
+                return plan.opened()
+        return self._remove(plan)
+
+    def _is_returning(self, plan: RepackPlan, now: float) -> bool:
+        # The watch may not show the last eviction yet.
+        owes = now < plan.sent_at + IN_FLIGHT or plan.phase(now) is Phase.RETURNING
+        in_time = now < plan.progress_at + plan.grace + self.state.options.reopen_after
+        return plan.stored and owes and in_time and not plan.has_devices()
+
+    def end_returns(self, now: float) -> Changes:
+        """Open the devices whose replica is bound, unwanted or overdue."""
+        changes = Changes()
+        for plan in [one for one in self.active if one.pod is None and not self._is_returning(one, now)]:
+            changes |= self._remove(self.returning.pop(plan.waiter.meta.uid))
+        return changes
+
+    def _remove(self, plan: Plan) -> Changes:
+        if not isinstance(plan, RepackPlan):
+            return super()._remove(plan)
+        self.active.remove(plan)
+        for reservation in plan.moved.values():
+            self.state.reservations.remove(reservation)
+        return super()._remove(plan) | Changes(room_left(plan.content.node) | {plan_ended(plan.like)})
+
+    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
+        self.revision += 1
+        if self.helps and before is not None and (pod is None or pod.node_name):
+            self.helps.pop(before.key, None)
+        if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
+            self.past.origins.pop(before.meta.uid, None)
+        for plan in self.active:
+            if pod is not None and (before is None or pod.meta.uid != before.meta.uid):
+                plan.reserve()
+                self.past.origins |= {pod.meta.uid: plan.origins} if plan.replaces(pod) else {}
+            elif pod is not None and pod.key == plan.pod and pod.node_name == plan.content.node and plan.told:
+                self.freed += len(plan.devices)
+        changes = super().follow(before, pod, now)
+        return changes | self.end_returns(now) if self.returning else changes  # a standby makes no reviews

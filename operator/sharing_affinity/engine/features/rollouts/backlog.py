@@ -1,0 +1,61 @@
+"""Lets a new process serve the workloads first that may have restarted while no operator ran.
+
+Their old pods are gone, so their devices cannot be reserved. Instead, their pending pods move up among pods
+of equal priority:
+
+* to the front, if the workload still has old pods;
+* to the front, if no operator has answered the pod, and the spec of the workload has been changed;
+* to the age of the workload, if no operator has answered the pod. So a new workload overtakes nobody.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from math import inf
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.workloads.objects import service_of
+
+YOUNG: Final = 60.0
+"""Seconds after its start for which a replica that takes over counts as a new process."""
+READING: Final = 2.0
+"""The most seconds for which decisions wait until the controllers are read."""
+_FRONT: Final = format_time(0.0)
+
+
+class Backlog:
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self.unsorted: dict[Ref, list[Pod]] = {}
+        """The pods whose controller has to be read."""
+
+    def begin(self, restarting: Container[Ref], now: float) -> None:
+        state, objects = self._state, self._state.workload_objects
+        pods = [pod for pod in map(state.pods.__getitem__, state.pending) if not state.is_served(pod)]
+        if len({service_of(pod) for pod in pods}) < 2:
+            return
+        for pod in pods:
+            if (workload := service_of(pod)) is None or (parse_time(pod.meta.created) or inf) > now:
+                continue
+            if workload in restarting or objects.has_revisions(workload):
+                state.pending.backdate(pod, _FRONT)
+            elif not pod.told:
+                self.unsorted.setdefault(workload, []).append(pod)
+        state.pending.held_until = now + READING
+        self.sort(now)
+
+    def sort(self, now: float) -> None:
+        """Move up the pods whose controller is known by now. After the last, decisions may begin."""
+        state, pending = self._state, self._state.pending
+        for workload in list(self.unsorted):
+            controller, is_awaited = state.workload_objects.controller(workload, -inf)
+            for pod in self.unsorted.pop(workload) if not is_awaited or now >= pending.held_until else ():
+                if controller and controller.meta.created and pod.key in pending:
+                    created = _FRONT if controller.changed else controller.meta.created
+                    pending.backdate(state.pods[pod.key], min(created, pod.meta.created))
+        if not self.unsorted:
+            pending.held_until = -inf

@@ -1,0 +1,60 @@
+"""Attaches rollouts to the core. They are always on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from dataclasses import replace
+from math import inf
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.features.rollouts.backlog import YOUNG, Backlog
+from sharing_affinity.engine.features.rollouts.restarts import Restarts
+from sharing_affinity.engine.features.rollouts.stalls import Stalls
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Unplaced
+from sharing_affinity.engine.workloads.objects import service_of
+
+
+class Rollouts(Feature):
+    def __init__(self, state: ClusterState, placer: Placer) -> None:
+        self._objects, self._backlog = state.workload_objects, Backlog(state)
+        self.restarts, self.stalls = Restarts(state), Stalls(state, placer)
+        self._watching_since = inf
+
+    def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        if now < self._watching_since:
+            self._watching_since = now
+        if self.restarts.by_workload:
+            self.restarts.sweep(now)  # a standby has no spare time
+        self.restarts.follow(before, pod, now)
+
+    def claim_releasing(self, claim: Claim, now: float) -> None:
+        self.restarts.releasing(claim, now)
+
+    def new_leader(self, now: float) -> None:
+        if now < self._watching_since + YOUNG:
+            self.restarts.catch_up(now)
+            self._backlog.begin(self.restarts.by_workload, now)
+
+    def likeness(self, pod: Pod) -> Hashable:
+        """Set a workload apart if devices are reserved for it, or if its message may name it."""
+        workload = service_of(pod)
+        rolls = workload is not None and self._objects.has_revisions(workload)
+        return workload if rolls or workload in self.restarts.by_workload else None
+
+    def describe(self, pod: Pod, refusal: Unplaced) -> Unplaced:
+        return replace(refusal, stall=stall) if (stall := self.stalls.known(pod)) else refusal
+
+    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        self.stalls.offer(pod, now)
+        return refusal
+
+    def spare_time(self, now: float, more: Callable[[], bool]) -> None:
+        self._backlog.sort(now)
+        self.restarts.sweep(now)
+        self.stalls.review(now, more)
+
+    def is_busy(self) -> bool:
+        return self.stalls.busy or bool(self._backlog.unsorted)

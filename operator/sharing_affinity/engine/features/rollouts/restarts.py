@@ -1,0 +1,266 @@
+"""Reserves the devices that the pods of a workload have left for the next pods of that workload.
+
+1. A share is reserved from when its pod begins to end, while the controller wants further pods. A controller
+   that cannot be read is taken to want them. The victims of a plan reserve nothing.
+2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
+3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
+   none may lock it against one of higher priority.
+4. The reservation ends `KEPT_FOR` seconds and minReadySeconds after the last progress, and `LONGEST` seconds
+   after the pod has gone. Progress is a pod of the workload that ends or starts, or an ending pod of another
+   workload on the device.
+5. A namespace reserves no more devices than its lock limit allows.
+
+Every replica follows the pods, so a new leader has the same reservations. A new process has only those whose
+pods are still ending (:mod:`backlog`).
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Collection, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from math import inf
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Claim, KeyMap, Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.reservations.table import Reservation
+from sharing_affinity.engine.reservations.view import RECHECK, View
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.workloads.objects import revision_of, service_of
+from sharing_affinity.engine.workloads.reader import RECENT
+from sharing_affinity.locks import DeviceId, Hold
+
+KEPT_FOR: Final = 30.0
+LONGEST: Final = 900.0
+STARTING: Final = 300.0
+"""Seconds for which a new pod that is not ready yet counts as progress."""
+
+
+class Share(NamedTuple):
+    """What one claim of an old pod has held on a device."""
+
+    pod_uid: str
+    holds: tuple[Hold, ...]
+
+
+@dataclass(slots=True)
+class Progress:
+    """The progress of one workload's restart. ``replicas`` is the number of its old pods."""
+
+    replicas: int
+    until: float = -inf
+    min_ready: int = 0
+    awaited: dict[str, float] = field(default_factory=dict)
+    """The pods that are ending or starting, by UID, each with the time at which it is overdue."""
+
+    def note(self, uid: str, overdue: float, now: float) -> None:
+        """Note that a pod ends or starts until ``overdue``. A time that has come says that it is done."""
+        self.awaited[uid] = overdue
+        self.awaited = {one: time for one, time in self.awaited.items() if time > now}
+        self.until = max(self.awaited.values(), default=now)
+
+
+class KeptDevice(Reservation):
+    """The shares that the old pods of one workload have left on one device, by the UID of the claim."""
+
+    def __init__(
+        self, state: ClusterState, pod: Pod, owner: Ref, device: DeviceId, progress: Progress
+    ) -> None:
+        self._state: ClusterState = weakref.proxy(state)
+        self.owner, self.priority, self.devices, self._node = owner, pod.priority, (device,), pod.node_name
+        self.progress, self.left_at, self.grown_at = progress, -inf, -inf
+        self.left: dict[str, Share] = {}
+
+    def until(self) -> float:
+        return min(self.progress.until + KEPT_FOR + self.progress.min_ready, self.left_at + LONGEST)
+
+    def finding(self) -> Finding:
+        return Cause.KEPT_FOR_SUCCESSORS(values=f"{self.owner} is restarting")
+
+    def _without_victims(self) -> dict[str, Share]:
+        plans = [one.victims for one in self._state.reservations.by_device[self.devices[0]] if one.victims]
+        return {uid: one for uid, one in self.left.items() if all(one.pod_uid not in v for v in plans)}
+
+    def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
+        if now >= self.until() or not self._without_victims():
+            return False
+        if (key := (self.owner, self._node if self.owner.kind == "DaemonSet" else "")) not in cache:
+            cache[key] = self._wants_pods(now)
+        return cache[key]
+
+    def _wants_pods(self, now: float) -> bool:
+        objects, workload = self._state.workload_objects, self.owner
+        controller, is_outdated = objects.controller(workload, self.grown_at)
+        objects.controller(workload, now - RECENT)
+        if is_outdated or controller is None:
+            return is_outdated or not objects.is_deleted(workload)
+        live = [pod for pod in objects.pods_of(workload) if not pod.meta.deleting]
+        served = [pod for pod in live if self._state.is_served(pod)]
+        if not controller.replicas or workload.kind == "DaemonSet":
+            return bool(controller.replicas) and all(pod.node_name != self._node for pod in served)
+        return len(served) < max(controller.replicas, len(live)) or len(set(map(revision_of, live))) > 1
+
+    def _outranks(self, view: View) -> bool:
+        return self.owner != view.workload and self.priority >= view.pod.priority
+
+    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+        holders = {hold.uid for hold in view.table.ledger.occupancy(device).holds}
+        leaving = (one.left for one in view.table.by_device[device] if isinstance(one, KeptDevice))
+        if not self._outranks(view) or holders.difference(*leaving):
+            return False
+        if (own := view.own(device)) is None:
+            return True
+        has_other_keys = any(hold.keys not in keys for share in self.left.values() for hold in share.holds)
+        return own.priority < self.priority and not holders and has_other_keys
+
+    def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
+        ledger = view.table.ledger
+        if not (occupancy := ledger.occupancy(device)).holds or self.priority < view.pod.priority:
+            return ()
+        free = [share for uid, share in self._without_victims().items() if not ledger.devices_of(uid)]
+        taken = sum(map(self._is_unbound_successor, occupancy.holds))
+        holds = (hold for share in free[taken:] for hold in share.holds if hold.share_id)
+        # The next pods may have the setting that the device has got since.
+        return [replace(hold, uid="kept", keys=occupancy.keys) for hold in holds]
+
+    def _is_unbound_successor(self, hold: Hold) -> bool:
+        pods = map(
+            self._state.pods.__getitem__, self._state.pods_of_claim.get((hold.namespace, hold.claim), ())
+        )
+        return any(not pod.node_name and service_of(pod) == self.owner for pod in pods)
+
+    def counts_for(self, view: View) -> bool:
+        own = view.own(self.devices[0]) if self._outranks(view) else self
+        return own is None or own.priority < self.priority
+
+
+class Restarts:
+    def __init__(self, state: ClusterState) -> None:
+        self._state, self._table = state, state.reservations
+        self.by_workload: dict[Ref, dict[DeviceId, KeptDevice]] = {}
+        self._progress: dict[Ref, Progress] = {}
+        self._swept_at = -inf
+
+    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        """Follow a pod that has changed."""
+        if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
+            self._leave(before, self._state.claims_of(before) if before.claims else (), now, now)
+            before = None
+        if pod is None or not (pod.claims and pod.node_name):
+            return
+        if _ends(pod):
+            if not (before and _ends(before)):
+                overdue = min(parse_time(pod.meta.deletion_time) or now, now + pod.grace)
+                self._leave(pod, self._state.claims_of(pod), overdue, now)
+        elif self.by_workload and (workload := service_of(pod)) in self.by_workload:
+            is_new = not (before and before.node_name)
+            if is_new or (before and pod.ready and not before.ready):
+                self._progress[workload].note(pod.meta.uid, now if pod.ready else now + STARTING, now)
+            if is_new:
+                self._hand_on(pod, workload, now)
+
+    def catch_up(self, now: float) -> None:
+        """Follow the ending pods again. The first lists may have shown them before their claims and pools."""
+        for pod in filter(_ends, self._state.pods.values()):
+            self.follow(None, pod, now)
+
+    def releasing(self, claim: Claim, now: float) -> None:
+        """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
+        for key in self._state.pods_of_claim.get(claim.key, ()):
+            self._leave(self._state.pods[key], [claim], now, now)
+
+    def _leave(self, pod: Pod, claims: Iterable[Claim], overdue: float, now: float) -> None:
+        if not (pod.claims and pod.node_name) or (workload := service_of(pod)) is None:
+            return
+        self.sweep(now)
+        state, concerned = self._state, {workload}
+        for claim in (c for c in claims if all(one.key == pod.key for one in state.live_pods(c))):
+            held = state.ledger.holds_of(claim.meta.uid)
+            for device in dict.fromkeys(device for device, _ in held):
+                if (pool := state.pools.get(device[:2])) is not None and pool.affinity:
+                    kept = self._reserve(pod, workload, device, now)
+                    if claim.meta.uid not in kept.left:
+                        kept.grown_at = now
+                        state.workload_objects.controller(workload, now)  # to be read when the device is free
+                    kept.left[claim.meta.uid] = Share(pod.meta.uid, tuple(h for d, h in held if d == device))
+                    kept.left_at = now
+                    concerned.update(one.owner for one in self._table.by_device[device])
+        for owner in concerned & self._progress.keys():
+            self._progress[owner].note(pod.meta.uid, overdue, now)
+
+    def _reserve(self, pod: Pod, workload: Ref, device: DeviceId, now: float) -> KeptDevice:
+        state = self._state
+        if workload not in self.by_workload:
+            pods = state.workload_objects.pods_of(workload)
+            old = {one.meta.uid for one in (pod, *pods) if revision_of(one) == revision_of(pod)}
+            self.by_workload[workload], self._progress[workload] = {}, Progress(len(old))
+            # Its waiting pods stop sharing a refusal with equal pods of other workloads.
+            for one in pods:
+                if one.key in state.pending and not state.is_served(one):
+                    state.pending.put(one)
+        if (kept := self.by_workload[workload].get(device)) is None:
+            kept = self.by_workload[workload][device] = KeptDevice(
+                state, pod, workload, device, self._progress[workload]
+            )
+            for other in (
+                one for one in self._table.by_device.get(device, ()) if isinstance(one, KeptDevice)
+            ):
+                for uid in other.progress.awaited.keys() & {share.pod_uid for share in other.left.values()}:
+                    kept.progress.note(uid, other.progress.awaited[uid], now)
+            self._table.add(kept)
+        return kept
+
+    def _hand_on(self, pod: Pod, workload: Ref, now: float) -> None:
+        """Give a new pod the share of an old one. If that ends the restart, release the other shares."""
+        state, own = self._state, self.by_workload[workload]
+        for device in (d for claim in state.claims_of(pod) for d in state.ledger.devices_of(claim.meta.uid)):
+            if (kept := own.get(device)) is not None:
+                del kept.left[min(kept.left, key=lambda uid: bool(state.ledger.devices_of(uid)))]
+                self._release([] if kept.left else [kept])
+        if own and not state.workload_objects.has_revisions(workload):
+            pods = state.workload_objects.pods_of(workload)
+            if len(pods) >= self._progress[workload].replicas and all(
+                p.node_name and not _ends(p) for p in pods
+            ):
+                self._release([*own.values()])
+
+    def sweep(self, now: float) -> None:
+        """Release the reservations whose time is over, and those beyond a lock limit."""
+        if not self.by_workload or now < self._swept_at + RECHECK:
+            return
+        self._swept_at, views = now, self._state.workload_objects.views
+        for workload, progress in self._progress.items():
+            progress.min_ready = getattr(views.get(workload), "min_ready", progress.min_ready)
+        self._release([kept for kept in self._all() if now >= kept.until()])
+        limited = (k for k in self._all() if self._table.headroom(k.devices[0][0], k.owner.namespace) < inf)
+        within: dict[tuple[str, str], list[DeviceId]] = {}
+        cache: dict[Hashable, bool] = {}
+        for kept in sorted(limited, key=lambda one: (-one.priority, -one.left_at)):
+            (device,), namespace = kept.devices, kept.owner.namespace
+            if not self._state.ledger.occupancy(device).holds and kept.is_active(now, cache):
+                (others := within.setdefault((device[0], namespace), [])).append(device)
+                if self._table.headroom(device[0], namespace, others) < 0:
+                    others.pop()
+                    self._release([kept])
+
+    def release_all(self) -> bool:
+        """Returns whether there was a reservation."""
+        self._release(every := self._all())
+        return bool(every)
+
+    def _all(self) -> list[KeptDevice]:
+        return [kept for own in self.by_workload.values() for kept in own.values()]
+
+    def _release(self, reservations: Iterable[KeptDevice]) -> None:
+        for kept in reservations:
+            self._table.remove(kept)
+            del self.by_workload[kept.owner][kept.devices[0]]
+            if not self.by_workload[kept.owner]:
+                del self.by_workload[kept.owner], self._progress[kept.owner]
+
+
+def _ends(pod: Pod) -> bool:
+    return pod.meta.deleting or pod.finished

@@ -1,0 +1,32 @@
+"""Back-offs after failures. Each is twice as long as the one before, up to a multiple of the first."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Hashable
+from typing import TypeVar
+
+from sharing_affinity.api.node_groups import Pause
+
+Key = TypeVar("Key", bound=Hashable)
+
+
+def longer(before: Pause, first: float, doublings: int, now: float) -> Pause:
+    """Return the back-off after a further failure."""
+    return Pause(before.failures + 1, float(now + first * 2 ** min(before.failures, doublings)))
+
+
+class Backoff(dict[Key, Pause]):
+    """The last back-off of each key."""
+
+    def __missing__(self, key: Key) -> Pause:
+        return Pause(0, float("-inf"))
+
+    def begin(self, key: Key, first: float, doublings: int, now: float) -> float:
+        """Note a failure, and return the end of its back-off."""
+        self[key] = longer(self[key], first, doublings, now)
+        return self[key].until
+
+    def forget(self, before: float, unless: Container[Key] = ()) -> None:
+        """Forget the failures whose back-off has ended ``before`` a time."""
+        for key in [key for key, pause in self.items() if pause.until <= before and key not in unless]:
+            del self[key]

@@ -1,0 +1,27 @@
+"""The table of reservations for people."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import NamedTuple
+
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.locks import DeviceId
+
+
+class Reserved(NamedTuple):
+    """A device that is reserved for ``owner``, whole or in part."""
+
+    device: DeviceId
+    owner: Ref
+    reason: str
+
+
+def reservations(state: ClusterState, now: float) -> tuple[Reserved, ...]:
+    found, cache = set[Reserved](), dict[Hashable, bool]()
+    for one in (one for some in state.reservations.by_namespace.values() for one in some):
+        if one.is_active(now, cache):
+            found.update(Reserved(device, one.owner, one.finding().values) for device in one.devices)
+            found.update(Reserved(d, one.owner, p.reason) for p in one.places(None) for d, _ in p.holds)
+    return tuple(sorted(found))

@@ -1,0 +1,151 @@
+"""The table of all reservations, and the one computation of what a lock limit leaves."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from math import inf
+from typing import TYPE_CHECKING, NamedTuple
+
+from sharing_affinity.api import KeyMap, Pod
+from sharing_affinity.api.bounds import LockLimits
+from sharing_affinity.api.controllers import Ref, workload_of
+from sharing_affinity.api.findings import Finding
+from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.types import PodKey, PoolId
+from sharing_affinity.locks import DeviceId, Hold, Ledger
+from sharing_affinity.pools import Pool
+
+if TYPE_CHECKING:
+    from sharing_affinity.engine.reservations.view import View
+
+
+class Place(NamedTuple):
+    """Room on a node, and shares of its devices, for a pod like ``pod`` that is yet to come."""
+
+    pod: Pod
+    node: str
+    holds: tuple[tuple[DeviceId, Hold], ...] = ()
+
+    @property
+    def reason(self) -> str:
+        return f"a pod of {workload_of(self.pod)} moves to it"
+
+
+class Reservation:
+    """A promise to ``owner``, which is a pod or a workload. Subclasses say which other pods it admits."""
+
+    owner: Ref
+    priority: int
+    devices: tuple[DeviceId, ...]
+    pod: PodKey | None = None
+    node: str = ""
+    """The pod that waits for the devices, and the node on which it counts meanwhile, as if nominated."""
+    victims: Collection[str] = ()
+    """The UIDs of the pods that have to leave the devices."""
+    keeps_counters: bool = True
+    """Whether other devices have to leave the shared counters that these devices need."""
+    has_places: bool = False
+
+    def until(self) -> float:
+        """Return the end, unless something happens before. Infinity: only an event ends the reservation."""
+        return inf
+
+    def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
+        """Check that the owner still needs the reservation. ``cache`` lasts for one decision."""
+        return True
+
+    def finding(self) -> Finding:
+        """Return the reason for a pod that is kept out."""
+        raise NotImplementedError
+
+    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+        """Check whether the pod of a view, which asks for ``keys``, may not use a device at all."""
+        return False
+
+    def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
+        """Return the parts of a device that are reserved, unless the pod of the view outranks the owner."""
+        return ()
+
+    def counts_for(self, view: View) -> bool:
+        """Check whether the devices use up the lock limit for another pod of the owner's namespace."""
+        return False
+
+    def places(self, pod: Pod | None) -> Sequence[Place]:
+        """Return the places that a pod cannot have, or all."""
+        return ()
+
+    def place_for(self, pod: Pod) -> tuple[Sequence[Place], bool] | None:
+        """Return the places that are reserved for a pod, and whether it may go nowhere else."""
+        return None
+
+
+class Table:
+    """Reservations by device, namespace and waiter."""
+
+    def __init__(
+        self,
+        pools: Mapping[PoolId, Pool],
+        ledger: Ledger,
+        limits: Mapping[str, LockLimits],
+        nominate: Callable[[PodKey, str], Hints],
+    ) -> None:
+        self.pools, self.ledger, self._limits, self._nominate = pools, ledger, limits, nominate
+        self.by_device: dict[DeviceId, list[Reservation]] = {}
+        self.by_namespace: dict[str, dict[Reservation, None]] = {}
+        self.by_waiter: dict[PodKey, Reservation] = {}
+        self.with_places: list[Reservation] = []
+
+    def add(self, reservation: Reservation) -> Hints:
+        """Returns the hints for pods that this may help."""
+        for device in reservation.devices:
+            self.by_device.setdefault(device, []).append(reservation)
+        self.by_namespace.setdefault(reservation.owner.namespace, {})[reservation] = None
+        if reservation.has_places:
+            self.with_places.append(reservation)
+        if reservation.pod is None:
+            return frozenset()
+        self.by_waiter[reservation.pod] = reservation
+        return self._nominate(reservation.pod, reservation.node) if reservation.node else frozenset()
+
+    def dismiss_waiter(self, reservation: Reservation) -> Hints:
+        """End the waiter's part in a reservation. Returns the hints for the room that it leaves."""
+        if (waiter := reservation.pod) is None:
+            return frozenset()
+        reservation.pod = None
+        del self.by_waiter[waiter]
+        return self._nominate(waiter, "") if reservation.node else frozenset()
+
+    def remove(self, reservation: Reservation) -> None:
+        """Remove a reservation without a waiter."""
+        for device in reservation.devices:
+            self.by_device[device].remove(reservation)
+            if not self.by_device[device]:
+                del self.by_device[device]
+        del self.by_namespace[namespace := reservation.owner.namespace][reservation]
+        if not self.by_namespace[namespace]:
+            del self.by_namespace[namespace]
+        if reservation.has_places:
+            self.with_places.remove(reservation)
+
+    def awaits_victims(self, pod: Pod) -> bool:
+        """Check whether other pods are evicted for a pod. It then counts on their node."""
+        return pod.key in self.by_waiter and bool(self.by_waiter[pod.key].victims)
+
+    def on_counters_of(self, device: DeviceId) -> list[tuple[DeviceId, Reservation]]:
+        """Find the reservations of other devices that draw on a counter set of an unused device."""
+        pool = self.pools.get(device[:2])
+        if pool is None or not pool.counter_sets or self.ledger.occupancy(device).holds:
+            return []
+        sets = {(*pool.id, one.name): {use.counter_set for use in one.device.counters} for one in pool.listed}
+        others = (one for one in sets if one != device and not sets[one].isdisjoint(sets.get(device, ())))
+        return [(one, r) for one in others for r in self.by_device.get(one, ()) if r.keeps_counters]
+
+    def headroom(self, driver: str, namespace: str, promised: Iterable[Hashable] = ()) -> float:
+        """Return the lock limit, less the devices that a namespace holds or is ``promised``.
+
+        The result is infinite without a limit, and negative for a namespace that is above it.
+        """
+        if (limits := self._limits.get(driver)) is None or (limit := limits.of(namespace)) is None:
+            return inf
+        held = self.ledger.held_by(driver, namespace)
+        return limit - len(held) - len({device for device in promised if device not in held})

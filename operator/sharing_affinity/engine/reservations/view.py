@@ -1,0 +1,190 @@
+"""The reservations as they apply to one pod at one time.
+
+1. A view always has the whole table. A caller that may take reserved capacity says which reservations it
+   overrides. To use fewer devices, it narrows its `Attempt` instead.
+2. An unused device is closed if it would take the shared counters that a closed device needs.
+3. Reserved devices count for the lock limit of the owner's namespace. If they use it up, its other pods do
+   not even join a further device, because the owner could then lock none.
+4. Nothing is reserved against a pod that has its node. Its claims only get their allocation back.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from functools import cached_property
+from math import inf
+from typing import Final, NamedTuple
+
+from sharing_affinity.allocator import Candidate, Problem, capacity
+from sharing_affinity.api import KeyMap, Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine.reservations.table import Place, Reservation, Table
+from sharing_affinity.engine.workloads.objects import service_of
+from sharing_affinity.extraction import Extracted
+from sharing_affinity.locks import DeviceId, Hold, derive
+
+RECHECK: Final = 1.0
+"""Seconds until a pod is tried again if a reservation that ends without an event has kept it out."""
+
+Override = Callable[[Reservation], object]
+
+
+def expires(reservation: Reservation) -> bool:
+    """Name the reservations that end by themselves, as an `Override`."""
+    return reservation.until() < inf
+
+
+class Restriction(NamedTuple):
+    """What reservations leave of a node's devices. ``reasons`` has the closed and partly reserved ones."""
+
+    closed: set[DeviceId]
+    shares: list[tuple[DeviceId, Hold]]
+    reasons: dict[DeviceId, Finding]
+
+
+class View:
+    """Answers follow the ledger, also in a `WhatIf`. A view must not outlast an event."""
+
+    def __init__(self, table: Table, pod: Pod, now: float, overrides: tuple[Override, ...] = ()) -> None:
+        self.table, self.pod, self.now, self._overrides = table, pod, now, overrides
+        self._cache: dict[Hashable, bool] = {}
+        self.retry_at: float | None = None
+        """Set once a reservation that `expires` has been in the way."""
+
+    def overriding(self, override: Override) -> View:
+        """Return a view without the reservations that ``override`` names."""
+        return View(self.table, self.pod, self.now, (*self._overrides, override))
+
+    def _applies(self, reservation: Reservation) -> bool:
+        if self.pod.node_name or any(override(reservation) for override in self._overrides):
+            return False
+        return reservation.is_active(self.now, self._cache)
+
+    def _is_in_the_way(self, reservation: Reservation) -> bool:
+        if (applies := self._applies(reservation)) and expires(reservation):
+            self.retry_at = self.now + RECHECK
+        return applies
+
+    @cached_property
+    def workload(self) -> Ref | None:
+        return service_of(self.pod)
+
+    def own(self, device: DeviceId) -> Reservation | None:
+        """Find the reservation of the pod's workload on a device."""
+        found = (one for one in self.table.by_device.get(device, ()) if one.owner == self.workload)
+        return next(filter(self._applies, found), None)
+
+    # --- devices ---
+
+    def restrict(self, problem: Problem) -> Restriction:
+        """Apply the reservations to the devices of one node."""
+        leaves = [
+            leaf for claim in problem.requests for ways in claim for leaf in ways if not leaf.spec.admin
+        ]
+        keys = {found.keys for found in problem.keys.values() if isinstance(found, Extracted)}
+        wanted = sum(max(leaf.count for leaf in ways) for claim in problem.requests for ways in claim)
+        found = Restriction(set(), [], {})
+        for place in self.places:
+            found.shares.extend(place.holds)
+            reason = Cause.KEPT_FOR_SUCCESSORS(values=place.reason)
+            found.reasons.update((device, reason) for device, _ in place.holds)
+        for device, candidate in {one.id: one for leaf in leaves for one in leaf.candidates}.items():
+            here = ((device, one) for one in self.table.by_device.get(device, ()))
+            closing = next((r for _, r in self._closing(here, keys)), None)
+            if (
+                closing := closing
+                or self._needing_counters(candidate, keys, wanted)
+                or self._needing_limit(device)
+            ):
+                found.closed.add(device)
+                found.reasons[device] = closing.finding()
+                continue
+            for reservation, hold in self._shares(candidate):
+                found.shares.append((device, hold))
+                found.reasons[device] = reservation.finding()
+        return found
+
+    def _closing(
+        self, among: Iterable[tuple[DeviceId, Reservation]], keys: Collection[KeyMap]
+    ) -> Iterator[tuple[DeviceId, Reservation]]:
+        return ((d, one) for d, one in among if one.closes(self, d, keys) and self._is_in_the_way(one))
+
+    def _needing_counters(self, one: Candidate, keys: Collection[KeyMap], wanted: int) -> Reservation | None:
+        """Find a reservation whose counters would not be left if the pod got ``wanted`` devices like this."""
+        table, pool = self.table, one.pool
+        rivals = table.on_counters_of(one.id) if one.entry.device.counters else []
+        if table.awaits_victims(self.pod):  # its plan has overridden those of lower priority
+            rivals = [(device, r) for device, r in rivals if r.priority >= self.pod.priority]
+        unused = dict(self._closing(((d, r) for d, r in rivals if not table.ledger.occupancy(d).holds), keys))
+        drawn: Counter[tuple[str, str]] = Counter()
+        for entry in pool.devices if unused else ():
+            if (device := (*pool.id, entry.name)) in unused or table.ledger.occupancy(device).holds:
+                for use in entry.device.counters:
+                    drawn.update({(use.counter_set, name): n.nano for name, n in use.counters.items()})
+        for use in one.entry.device.counters if unused else ():
+            for name, amount in use.counters.items():
+                total = pool.counter_sets[use.counter_set][name].nano
+                if drawn[use.counter_set, name] + wanted * amount.nano > total:
+                    return next(iter(unused.values()))
+        return None
+
+    def _shares(self, candidate: Candidate) -> Iterator[tuple[Reservation, Hold]]:
+        """Yield the reserved shares of other owners. If not all fit, the pod's own go first among equals."""
+        device, totals = candidate.id, candidate.entry.device.capacity
+        found = [(r, hold) for r in self.table.by_device.get(device, ()) for hold in r.shares(self, device)]
+        if all(reservation.owner == self.workload for reservation, _ in found):
+            return
+        own, used = self.own(device), list(self.table.ledger.occupancy(device).holds)
+        for reservation, hold in sorted(found, key=lambda one: (-one[0].priority, one[0] is not own)):
+            amounts = {name: amount for name, amount in hold.consumed.items() if name in totals}
+            lacks_room = own is not None and capacity.fits(amounts, totals, derive(used, device[0]).consumed)
+            if not lacks_room and (reservation is own or self._is_in_the_way(reservation)):
+                used.append(hold)
+                yield from [(reservation, hold)] if reservation is not own else []
+
+    # --- room on nodes ---
+
+    @property
+    def places(self) -> list[Place]:
+        """The places that are reserved for other pods."""
+        return self._places if self.table.with_places else []
+
+    @cached_property
+    def _places(self) -> list[Place]:
+        return [p for one in filter(self._applies, self.table.with_places) for p in one.places(self.pod)]
+
+    def own_places(self) -> tuple[Sequence[Place], bool] | None:
+        """Find the places that are reserved for the pod, and whether it may go nowhere else."""
+        return next(filter(None, (one.place_for(self.pod) for one in self.table.with_places)), None)
+
+    # --- the lock limit ---
+
+    def promised(self, driver: str) -> list[DeviceId]:
+        """List the reserved devices that count against the pod's lock limit."""
+        return [device for device in self._promised if device[0] == driver]
+
+    @cached_property
+    def _promised(self) -> dict[DeviceId, Reservation]:
+        ours = self.table.by_namespace.get(self.pod.meta.namespace, ())
+        return {
+            d: one for one in ours if one.counts_for(self) and self._is_in_the_way(one) for d in one.devices
+        }
+
+    def _needing_limit(self, device: DeviceId) -> Reservation | None:
+        """Find a reservation whose part of the lock limit the pod would take by joining a device."""
+        table, driver, namespace = self.table, device[0], self.pod.meta.namespace
+        if table.headroom(driver, namespace) == inf or not table.ledger.occupancy(device).holds:
+            return None
+        is_further = self.headroom(driver, [device]) < min(self.headroom(driver), 0) and not self.own(device)
+        return next((self._promised[one] for one in self.promised(driver)), None) if is_further else None
+
+    def own_devices(self) -> set[DeviceId]:
+        """Find the devices that are reserved for the pod's workload."""
+        ours = self.table.by_namespace.get(self.pod.meta.namespace, ())
+        return {d for one in ours if one.owner == self.workload and self._applies(one) for d in one.devices}
+
+    def headroom(self, driver: str, planned: Iterable[Hashable] = ()) -> float:
+        """Count the clean devices that the pod may lock, beside ``planned`` ones. It can be negative."""
+        return self.table.headroom(driver, self.pod.meta.namespace, (*self.promised(driver), *planned))

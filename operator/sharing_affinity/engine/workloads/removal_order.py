@@ -1,0 +1,19 @@
+"""The order in which the controller of a Deployment removes old pods, as far as chance has no part in it."""
+
+from __future__ import annotations
+
+from sharing_affinity.api import Pod
+
+
+def removal_key(pod: Pod, replica_set_age: str, cost: int) -> tuple[bool, str, str, int, int]:
+    """Return a sort key. Pods that do not serve go first. Then the oldest ReplicaSet is emptied."""
+    return is_serving(pod), replica_set_age, pod.controller, health(pod), cost
+
+
+def is_serving(pod: Pod) -> bool:
+    return bool(pod.node_name) and pod.ready
+
+
+def health(pod: Pod) -> int:
+    """Rank a pod by how far it has started."""
+    return {"Pending": 1, "Unknown": 2}.get(pod.phase, 3 + pod.ready) if pod.node_name else 0
