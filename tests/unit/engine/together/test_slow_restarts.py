@@ -1,0 +1,97 @@
+"""Devices stay reserved while a restart makes progress, for at most 15 minutes."""
+
+import pytest
+from harness import objects as o
+from harness.rollouts import Rolling, nodes
+
+from sharing_affinity.api.reader import format_time
+
+BOUND = 15 * 60
+
+
+def recreating(grace):
+    """A Deployment fills two devices, and a rival waits. One pod has gone, and web-1 is still ending."""
+    world = Rolling(*nodes("n1", "n2"))
+    world.declare("Deployment", replicas=2, strategy={"type": "Recreate"})
+    for name in ("web-0", "web-1"):
+        assert world.replica(name, "a", slots="4", terminationGracePeriodSeconds=grace)
+    assert not world.start("rival", "r")
+    for name in ("web-0", "web-1"):
+        world.terminate(name, grace)
+    world.end("web-0")
+    return world
+
+
+@pytest.mark.parametrize(("grace", "slowest"), [(60, 20), (60, 45), (600, 400)])
+def test_recreate_keeps_all_devices_until_its_slowest_pod_has_gone(grace, slowest):
+    world = recreating(grace)
+    world.wait(slowest)
+    world.end("web-1")
+    world.wait(2)
+    assert not world.devices("rival")
+    assert all(world.replica(name, "a", slots="4", revision="2") for name in ("web-2", "web-3"))
+
+
+def test_a_pod_that_outlasts_its_grace_period_is_no_progress():
+    world = recreating(60)
+    world.wait(60 + 30 + 12)
+    assert world.devices("rival")
+
+
+def test_a_long_grace_period_reserves_devices_for_15_minutes():
+    world = recreating(3600)
+    world.wait(BOUND - 10)
+    assert not world.devices("rival")
+    world.wait(22)
+    assert world.devices("rival")
+
+
+def deleted_at_once(min_ready, each=4):
+    """A StatefulSet has filled two devices, and a rival waits. All members have just gone."""
+    world = Rolling(*nodes("n1", "n2", slots=str(each)))
+    world.declare("StatefulSet", replicas=2 * each, minReadySeconds=min_ready)
+    world.fill("a", n1=each, n2=each)
+    assert not world.start("rival", "r")
+    for number in range(2 * each):
+        world.terminate(f"web-{number}")
+    for number in range(2 * each):
+        world.end(f"web-{number}")
+    return world
+
+
+def bring_back(world, number, node, warm_up=2):
+    """Create a member with a new setting, and wait until it is ready. Returns its devices."""
+    name = f"web-{number}"
+    claim = {"requests": [o.request(slots="1")], "uid": f"second-claim-{number}"}
+    if devices := world.replica(name, "b", node=node, uid=f"second-pod-{number}", claim=claim):
+        world.wait(warm_up)
+        ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_time(world.now)}
+        world.change(("default", name), "status", conditions=[ready])
+    return devices
+
+
+@pytest.mark.parametrize(("warm_up", "min_ready"), [(2, 0), (2, 10), (2, 60), (20, 0)])
+def test_a_statefulset_keeps_its_devices_while_its_members_return_one_by_one(warm_up, min_ready):
+    world = deleted_at_once(min_ready)
+    for number, node in enumerate(["n1"] * 4 + ["n2"] * 4):
+        assert bring_back(world, number, node, warm_up), f"member {number} has no device"
+        world.wait(min_ready)
+    assert not world.devices("rival")
+
+
+def test_a_statefulset_that_makes_no_further_member_loses_its_unused_device():
+    world = deleted_at_once(min_ready=10)
+    assert bring_back(world, 0, "n1")
+    world.wait(10 + 30 + 12)
+    assert world.devices("rival")
+
+
+def test_steady_progress_reserves_devices_for_15_minutes():
+    world = deleted_at_once(min_ready=120, each=8)
+    began = world.now
+    for number in range(8):
+        assert bring_back(world, number, "n1")
+        world.wait(min(120, began + BOUND - 10 - world.now))
+    assert not world.devices("rival")
+    world.wait(22)
+    assert world.devices("rival")
