@@ -66,6 +66,15 @@ def test_the_pod_for_which_holders_were_evicted_keeps_its_part_of_the_limit():
     assert w.devices("waiter")
 
 
+def test_evictions_for_a_pod_of_lower_priority_use_none_of_the_limit():
+    w = full(2, "evict")
+    w.start("waiter", "x", 10, nodeSelector={"kubernetes.io/hostname": "n0"})
+    w.show(*o.equipped("late"))
+    w.wait(20)
+    assert (planned(w), len(w.evicted)) == (["waiter"], 1)
+    assert w.start("urgent", "y", 11)
+
+
 @pytest.mark.parametrize(("limit", "nodes"), [(None, 3), (0, 0), (2, 1), (3, 2)])
 def test_nodes_are_added_up_to_the_limit(limit, nodes):
     w = Scaling(node_group(), bounded(limit))

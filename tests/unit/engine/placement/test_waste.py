@@ -78,6 +78,16 @@ def test_a_whole_node_is_used_rather_than_stranding_several_devices():
 
 
 @pytest.mark.parametrize("names", ["ab", "ba"])
+def test_a_small_pod_leaves_the_last_large_node_whole(names):
+    """Small nodes are being used up faster, which alone would send the pod to the large one."""
+    large, small = names
+    w = Gpus({large: (8, 96), small: (2, 24), "full": (2, 24)})
+    w.run(2, on="full")
+    assert w.run() == [small]
+    assert w.run(devices=8, cpu=64) == [large]
+
+
+@pytest.mark.parametrize("names", ["ab", "ba"])
 def test_all_requests_of_a_pod_count(names):
     """Four devices are all that the first node has left. On the other, three stay without CPU."""
     exact, larger = names

@@ -84,3 +84,16 @@ def test_a_moved_pod_keeps_its_part_of_the_lock_limit(rivals):
         cluster.now += 5
         take_turns(cluster)
     assert pending(cluster) == rivals
+
+
+@pytest.mark.parametrize(("limit", "moves"), [(3, True), (2, False)], ids=["at the limit", "above the limit"])
+def test_no_pod_moves_that_could_not_lock_its_device_again(limit, moves):
+    cluster = Cluster(ONE_DEVICE, repack=True, clean_reserve=0.0)
+    for _ in range(3):
+        cluster.add_node()
+    assert len(set(map(cluster.node_of, start(cluster, WEB, 3)))) == 3
+    cluster.show(bounded(limit, (), [o.SUBNET]))
+    cluster.wait(20)
+    cluster.show(o.claim("waiter", "w", namespace=OTHER), o.pod("waiter", namespace=OTHER))
+    take_turns(cluster)
+    assert bool(done(cluster, "evict")) is moves

@@ -1,0 +1,43 @@
+"""A pod that is steered away from its best device gets no device that is closed for another pod."""
+
+import pytest
+from harness.bounds import OTHER, Bounded, bounded
+from harness.rollouts import Rolling, nodes
+from harness.volumes import HOST
+
+from sharing_affinity.api.reader import format_time
+
+
+def close(world, node):
+    assert not world.start("waiter", "w", namespace=OTHER, nodeSelector={HOST: node})
+    world.wait(world.options.close_after + 12)
+    assert [*world.closed().values()] == ["waiter"]
+
+
+def node_of(world, pod):
+    return world.objects["Pod", "default", pod]["spec"].get("nodeName")
+
+
+@pytest.mark.parametrize(("closed", "node"), [(False, "n0"), (True, "n1")], ids=["open", "closed"])
+def test_saving_the_lock_limit_joins_no_closed_device(closed, node):
+    world = Bounded(bounded(2), 2, mode="close")
+    assert world.start("holder", "a", nodeSelector={HOST: "n0"})
+    if closed:
+        close(world, "n0")
+    world.start("new", "a")
+    assert node_of(world, "new") == node
+
+
+@pytest.mark.parametrize(("closed", "node"), [(False, "good"), (True, "bad")], ids=["open", "closed"])
+def test_avoiding_a_device_on_which_no_pod_starts_joins_no_closed_device(closed, node):
+    world = Rolling(*nodes("bad", "good"), mode="close")
+    for name, there in (("stuck-0", "bad"), ("stuck-1", "bad"), ("running", "good")):
+        assert world.start(name, "a", nodeSelector={HOST: there})
+    bound = {"type": "PodScheduled", "status": "True", "lastTransitionTime": format_time(world.now)}
+    for name in ("stuck-0", "stuck-1"):
+        world.change(("default", name), "status", phase="Pending", conditions=[bound])
+    world.wait(130)
+    if closed:
+        close(world, "good")
+    world.start("new", "a")
+    assert node_of(world, "new") == node

@@ -1,0 +1,47 @@
+"""Which ends of pods reserve a device, and whose lock limit counts it."""
+
+import pytest
+from harness import objects as o
+from harness.bounds import OTHER, Bounded, bounded
+from harness.rollout_dumps import rolling
+from harness.rollouts import Rolling, nodes
+
+
+@pytest.mark.parametrize("shared", [False, True], ids=["own claim", "shared claim"])
+def test_a_claim_that_another_pod_goes_on_using_is_not_reserved(shared):
+    world = Rolling()
+    world.declare("Deployment", replicas=1)
+    world.fill("a", n1=1)
+    claim = world.objects["ResourceClaim", "default", "web-0"]
+    world.show({**claim, "metadata": {**claim["metadata"], "ownerReferences": []}})
+    if shared:
+        world.show(o.pod("sidekick", ["web-0"], nodeName="n1"))
+    assert not world.start("waiter", "w")
+    world.gone("Pod", "web-0", "default")
+    world.release("sidekick")
+    world.gone("ResourceClaim", "web-0", "default")
+    world.wait(12)
+    assert bool(world.devices("waiter")) is shared
+
+
+def test_a_rolling_update_keeps_a_device_for_its_next_surge_pod():
+    """Between two steps, the Deployment has all its replicas and no pending pod."""
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    world.declare("Deployment", replicas=2, strategy=rolling(1, 0))
+    for name, subnet in (("web-0", "a"), ("web-1", "a"), ("web-2", "b")):
+        assert world.replica(name, subnet, slots="4")
+    assert not world.start("waiter", "w")
+    world.terminate("web-0")
+    world.end("web-0")
+    world.wait(12)
+    assert not world.devices("waiter")
+    assert world.replica("web-3", "b", slots="4")
+
+
+def test_a_restart_uses_none_of_the_limit_of_another_namespace():
+    world = Bounded(bounded(1, **{OTHER: 1}), 2)
+    world.declare("Deployment", replicas=1)
+    world.fill("a", n0=1)
+    world.end("web-0")
+    assert world.start("tenant", "t", namespace=OTHER)
+    assert world.held(OTHER) == {("n1", "eth0")}
