@@ -16,6 +16,11 @@ packages = "allocator", "api", "engine", "nodes"
 print([name for name in packages if f"sharing_affinity.deprecated.{name}" in sys.modules])
 """
 OPERATOR = "import sharing_affinity.kopf_app, sharing_affinity.runtime.replica, sharing_affinity.webhook.app"
+WHOLE_DRIVER = """
+import importlib, pkgutil, affinity_driver
+for module in pkgutil.walk_packages(affinity_driver.__path__, "affinity_driver."):
+    importlib.import_module(module.name)
+"""
 FORKING = """
 import os, sys
 for program in sys.argv[1:]:
@@ -46,10 +51,11 @@ def lines(*programs, before=""):
     [
         OPERATOR,
         "import affinity_driver.cli",
+        WHOLE_DRIVER,
         f"from sharing_affinity.cli import main; main(['capacity', '-f', {str(EXAMPLE)!r}])",
         "import bench.engine",
     ],
-    ids=["operator", "driver", "command", "benchmark"],
+    ids=["operator", "driver", "whole driver", "command", "benchmark"],
 )
 def test_the_product_runs_without_patches(program):
     assert lines(program + PATCHED)[-1] == "[]"
@@ -60,6 +66,21 @@ def test_a_program_gets_them_by_any_import(before):
     use = "print(Engine().observe(Gone('Pod', 'default', 'web', '')).pods)"
     found = lines(*(f"{imports}\n{use}" for imports in IMPORTS), before=before)
     assert dict(zip(IMPORTS, found, strict=True)) == dict.fromkeys(IMPORTS, "frozenset()")
+
+
+@pytest.mark.parametrize("module", ["affinity_driver.mine", "affinity_driver.profiles.mine"])
+def test_a_program_in_the_package_of_the_driver_gets_them_too(module):
+    """Users add their own modules to a copy of the driver."""
+    observe = "print(Engine().observe(Gone('Pod', 'default', 'web', '')).pods == set())"
+    programs = [
+        *(f"{imports}\n{observe}" for imports in IMPORTS),
+        "from sharing_affinity.api import ResourceSlice as S; print(hasattr(S, 'node_selector_json'))",
+        "from sharing_affinity.api import parse_slice\nfrom harness.objects import device_slice\n"
+        "print(parse_slice(device_slice()).node_selector_json is None)",
+    ]
+    before = "import sys, affinity_driver.cli; sys.path.append('tests')"
+    found = lines(*(f"exec({one!r}, {{'__name__': {module!r}}})" for one in programs), before=before)
+    assert found == ["True"] * len(programs)
 
 
 def test_an_old_module_brings_them_also_for_packages_that_come_later():

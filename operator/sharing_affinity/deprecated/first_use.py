@@ -2,6 +2,7 @@
 
 The patches wrap constructors and methods, which the operator and the commands have no need of. These import
 the same names from the same modules as any program. So the modules look at who asks, until a program does.
+Users add their own modules to the driver's package, so a module there is judged by the name that it takes.
 """
 
 from __future__ import annotations
@@ -13,7 +14,13 @@ from typing import Any, Final
 
 _HOMES: Final = {"api": "pods slices", "nodes": "usage", "allocator": "model search", "engine": "core types"}
 """By package, the modules that define its patched classes."""
-_NO_PROGRAMS: Final = ("sharing_affinity", "affinity_driver", "importlib")
+_NO_PROGRAMS: Final = ("sharing_affinity", "importlib")
+_DRIVER: Final = "affinity_driver"
+_DRIVER_NEEDS: Final = frozenset(
+    {"Allocation", "AllocationResult", "BadObject", "DeviceConfig", "Extractor"}
+    | {"capacity_names", "keys", "names", "parse_allocation", "parse_taint_rule", "quantity"}
+)
+"""The names that the shipped driver takes. None leads to a patched class."""
 _waiting: list[str] | None = []
 """The imported packages without their patches. None: a program runs, and nothing waits."""
 
@@ -21,8 +28,8 @@ _waiting: list[str] | None = []
 class _Watched(ModuleType):
     def __getattribute__(self, name: str) -> Any:
         if name == "__all__" or (name[:1] != "_" and name in vars(self)):
-            asker = sys._getframe(1).f_globals.get("__name__", "")
-            if asker.partition(".")[0] not in _NO_PROGRAMS:
+            asker = sys._getframe(1).f_globals.get("__name__", "").partition(".")[0]
+            if asker not in _NO_PROGRAMS and not (asker == _DRIVER and name in _DRIVER_NEEDS):
                 patch()
         return ModuleType.__getattribute__(self, name)  # not super(): `patch` changes the class
 
