@@ -8,6 +8,14 @@ from compatibility import schemas
 from harness import objects
 from harness.commands import Cli
 
+from e2e import revisions
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    """The schemas of the last release, of which users have copies."""
+    return revisions.extract(revisions.RELEASES[-1], tmp_path_factory.mktemp("release")) / "docs/schemas"
+
 
 @pytest.mark.parametrize(
     "command",
@@ -20,7 +28,7 @@ from harness.commands import Cli
         "eval -e string(1)",
     ],
 )
-def test_output_may_grow(command, tmp_path, capsys):
+def test_output_may_grow(command, released, tmp_path, capsys):
     cli = Cli(tmp_path, capsys)
     file = cli.file(
         *objects.equipped("node-a"), objects.device_class(), objects.claim("web", "a"), objects.pod("web")
@@ -28,6 +36,7 @@ def test_output_may_grow(command, tmp_path, capsys):
     words = [file if word == "FILE" else word for word in command.split()]
     output = json.loads(cli.run(*words, "-o", "json")[1])
     jsonschema.validate(output, schemas.closed(words[0]))
+    jsonschema.validate(output, json.loads((released / f"{words[0]}.schema.json").read_text()))
     later = {**output, "later": 1}
     jsonschema.validate(later, json.loads((schemas.FOLDER / f"{words[0]}.schema.json").read_text()))
     with pytest.raises(jsonschema.ValidationError):

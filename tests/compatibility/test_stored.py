@@ -10,7 +10,9 @@ from harness.commands import Cli
 from affinity_driver import cli
 from affinity_driver.cdi import CdiDirectory
 from affinity_driver.disk import Disk
+from affinity_driver.profiles import fpga
 from affinity_driver.state import checkpoint
+from affinity_driver.testing import Node
 from sharing_affinity.api import (
     Record,
     RecordedResult,
@@ -39,16 +41,31 @@ def part_of(new, old):
     return [part_of(*pair) for pair in zip(new, old, strict=True)] if isinstance(old, list) else new
 
 
-@pytest.mark.parametrize(("commit", "files"), [("0aa2d0b", 1), ("c90b21c", 3)])
-def test_cdi_files_have_the_completed_claims_of_the_checkpoint(commit, files):
+@pytest.mark.parametrize(
+    ("commit", "profile", "files"), [("0aa2d0b", "nic", 1), ("c90b21c", "nic", 3), ("3222afc2", "fpga", 2)]
+)
+def test_cdi_files_have_the_completed_claims_of_the_checkpoint(commit, profile, files):
     claims = checkpoint.decode((STORED / commit / "checkpoint.json").read_bytes()).claims
-    cdi = CdiDirectory(STORED / commit, DRIVER, "nic", Disk())
+    cdi = CdiDirectory(STORED / commit, f"{profile}.sharingaffinity.dev", profile, Disk())
     recovered = cdi.recover()
     assert len(recovered) == files
     assert recovered == {uid: claim for uid, claim in claims.items() if claim.phase == "Completed"}
     for uid, claim in recovered.items():
         spec = load(cdi.file(uid))
         assert cdi.device_id(uid, claim.shares[0]) == f"{spec['kind']}={spec['devices'][0]['name']}"
+
+
+def test_device_nodes_and_mounts_would_be_written_alike(tmp_path, monkeypatch):
+    """The files are those of a driver in /tmp/node. A container that restarts reads them again."""
+    monkeypatch.setattr(fpga.FpgaProfile, "program_seconds", 0.0)
+    node = Node(fpga.FpgaProfile, tmp_path)
+    node.prepare("video", "fpga0", {"apiVersion": fpga.V1, "kind": fpga.KIND, "bitstream": "codec"})
+    node.prepare("monitor", "fpga0", admin=True)
+    old = {file.name: load(file) for file in (STORED / "3222afc2").glob("fpga.*.json")}
+    texts = {file.name: file.read_text() for file in (tmp_path / "cdi").iterdir()}
+    new = {name: json.loads(text.replace(str(tmp_path), "/tmp/node")) for name, text in texts.items()}
+    assert len(old) == 2
+    assert part_of(new, old) == old
 
 
 def test_status_shows_the_checkpoint(tmp_path, capsys):
@@ -139,6 +156,7 @@ def test_node_group():
         load("c6aebd8/driver.json"),
         load("8f45d1e/node-group.json"),
         load("adbb6aa/node-group-paused.json")["items"][0],
+        *(raw for raw in load("3222afc2/cluster.json")["items"] if raw["kind"] == "SharingAffinityDriver"),
     ],
     ids=lambda old: old["kind"],
 )
