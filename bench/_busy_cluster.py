@@ -174,10 +174,15 @@ def _arrival(workload: int, index: int, value: str = VALUES[0], priority: int = 
 def _events(nodes: int) -> dict[str, list[tuple[str, Json]]]:
     """One pod for 50 nodes waits for a setting that no device has, and half of these may evict."""
     lives = (real_pods.life(80_000 + n // 10, n % 10, node_name(7 * n % nodes)) for n in range(nodes // 25))
-    waiters = (_arrival(100 + n // 5, n, f"rare-{n // 5}", n % 2) for n in range(nodes // 50))
+
+    def waiters(workload: int) -> list[tuple[str, Json]]:
+        arrivals = (_arrival(workload + n // 5, n, f"rare-{n // 5}", n % 2) for n in range(nodes // 50))
+        return [event for arrival in arrivals for event in arrival]
+
     return {
         "first": _arrival(0, 0),
         "churn": [event for life in lives for event in life],
-        "waiters": [event for arrival in waiters for event in arrival],
+        "waiters": waiters(100),
+        "later-waiters": waiters(100 + nodes // 50),
         "arrivals": [event for n in range(40) for event in _arrival(1 + n // 10, n)],
     }

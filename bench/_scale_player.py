@@ -14,7 +14,7 @@ import os
 import sys
 import time
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Generator
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -29,8 +29,8 @@ from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.reporting.others_affected import OthersAffected
 
 Json = dict[str, Any]
-IDLE, BUSY = 15, 20
-"""Seconds without events, and with waiting pods."""
+IDLE, BUSY, STUCK = 15, 20, 25
+"""Seconds without events, with waiting pods, and with waiting pods for which no holder can move."""
 LISTED = str(10**9)
 """The resourceVersion of the lists in the files."""
 KINDS = {kind.plural: kind.kind for kind in (*kinds.FEEDS, kinds.TEMPLATES)} | {"replicasets": "ReplicaSet"}
@@ -47,6 +47,8 @@ class Played:
         self.allocated: set[str] = set()
         self.writes: Counter[str] = Counter()
         self.replayed = False
+        self.deleted_kind = ""
+        """No object of this kind is found by its name."""
 
     def events(self, name: str) -> list[str]:
         return (self._folder / name).read_text().splitlines()
@@ -86,7 +88,7 @@ class Played:
             self.replayed |= b"OthersAffected" in (data or b"")
             return json.dumps(self._write(kind, name, part, json.loads(data or "{}"))).encode()
         if name:
-            if (file := self._folder / f"{kind}.{namespace}.{name}").exists():
+            if (file := self._folder / f"{kind}.{namespace}.{name}").exists() and kind != self.deleted_kind:
                 return file.read_bytes()
             raise ApiError(404, "NotFound", path)
         page = self._folder / f"{kind}.{(options.get('params') or {}).get('continue', 0)}"
@@ -124,22 +126,40 @@ def _merged(old: Any, new: Any) -> Any:
     return {key: value for key, value in found.items() if value is not None}
 
 
-class Stalls:
-    """The most CPU seconds of a turn of the engine, and of the event loop between two ticks."""
+class Steps:
+    """The CPU seconds of steps that nothing can interrupt: those of the longest, and of all together."""
 
     def __init__(self) -> None:
-        self.longest = 0.0
+        self.longest = self.total = 0.0
 
     def timed(self, work: Callable[..., Any]) -> Callable[..., Any]:
-        def timing(*args: Any) -> Any:
+        """Count each call as a step."""
+
+        def timing(*args: Any, **options: Any) -> Any:
             began = time.thread_time()
-            result = work(*args)
-            self.longest = max(self.longest, time.thread_time() - began)
-            return result
+            try:
+                return work(*args, **options)
+            finally:
+                took = time.thread_time() - began
+                self.longest, self.total = max(self.longest, took), self.total + took
+
+        return timing
+
+    def timed_generator(self, work: Callable[..., Generator[None, None, Any]]) -> Callable[..., Any]:
+        """Count the work up to each ``yield`` as a step."""
+
+        def timing(*args: Any) -> Generator[None, None, Any]:
+            step = self.timed(work(*args).__next__)
+            try:
+                while True:
+                    yield step()
+            except StopIteration as end:
+                return end.value
 
         return timing
 
     async def tick(self) -> None:
+        """Take the work of the event loop between two ticks for a step."""
         while True:
             began = time.thread_time()
             await asyncio.sleep(0.05)
@@ -158,7 +178,7 @@ async def tell(**figures: float) -> None:
         os._exit(1)
 
 
-async def measure(played: Played, stalls: Stalls) -> None:
+async def measure(played: Played, stalls: Steps, planners: Steps) -> None:
     mode = type(settings.Options().lock_preemption)("evict")
     options = settings.Options(lock_preemption=mode, repack=True)
     running = replica.Replica(settings.Settings(options, leader_elect=False, http=""))
@@ -192,7 +212,7 @@ async def measure(played: Played, stalls: Stalls) -> None:
     garbage = gc.collect()
 
     await asyncio.sleep(3)
-    stalls.longest = 0.0
+    stalls.longest = planners.longest = 0.0
     tasks.append(asyncio.create_task(stalls.tick()))
     began, cpu = time.monotonic(), time.process_time()
     await asyncio.sleep(IDLE)
@@ -212,8 +232,27 @@ async def measure(played: Played, stalls: Stalls) -> None:
     assert played.writes["pods"], "no waiting pod got an answer"
     assert played.writes["sharingaffinitynodegroups"], "the node group has no status"
     assert "sharing_affinity.deprecated.engine" not in sys.modules, "the engine is patched"
-    await tell(stall=1000 * stalls.longest, busy=busy, memory=_peak())
+    await tell(busy=busy, memory=_peak())
+
+    planning = await plan_in_vain(played, planners)
+    assert len(played.allocated) == steps + 1, "the waiting pods have found devices"
+    await tell(stall=1000 * stalls.longest, step=1000 * planners.longest, planning=planning)
     os._exit(0)
+
+
+async def plan_in_vain(played: Played, planners: Steps) -> float:
+    """Replace the waiting pods, and let no holder move. Returns the planners' percentage of a core.
+
+    Repacking ends its search at the first good plan. Without their ResourceClaimTemplates, the holders still
+    look movable until their workloads are read, so it searches every node.
+    """
+    played.deleted_kind = kinds.TEMPLATES.kind
+    played.play([line.replace("ADDED", "DELETED") for line in played.events("waiters")])
+    await asyncio.sleep(6)  # the engine relies on what it has read for five seconds
+    began, before = time.monotonic(), planners.total
+    played.play(played.events("later-waiters"))
+    await asyncio.sleep(STUCK)
+    return 100 * (planners.total - before) / (time.monotonic() - began)
 
 
 def _peak() -> float:
@@ -222,7 +261,8 @@ def _peak() -> float:
 
 
 def main(folder: Path) -> None:
-    played, stalls = Played(folder), Stalls()
+    played, stalls, planners = Played(folder), Steps(), Steps()
+    engine = vars(controller)["Engine"]
     structlog.configure(
         wrapper_class=structlog.make_filtering_bound_logger("error"),
         logger_factory=structlog.PrintLoggerFactory(sys.stderr),
@@ -236,11 +276,17 @@ def main(folder: Path) -> None:
     with (
         patch.multiple(client.Client, exchange=played.exchange, watch=played.watch),
         patch.object(controller.Controller, "_work", stalls.timed(controller.Controller._work)),
+        patch.multiple(
+            engine,
+            plan=planners.timed(engine.plan),
+            review_plans=planners.timed(engine.review_plans),
+            scale_up=planners.timed_generator(engine.scale_up),
+        ),
         patch.object(replica, "Login", lambda *_: None),
         patch.object(replica.preflight, "check", served),
         patch.object(replica.record_policy, "check", nothing),
     ):
-        uvloop.run(measure(played, stalls))
+        uvloop.run(measure(played, stalls, planners))
 
 
 if __name__ == "__main__":

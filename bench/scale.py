@@ -5,6 +5,9 @@
 The lists and events are played (`_busy_cluster`): there is no API server, no HTTP, no Lease and no running
 kopf. Everything else is a whole replica. It starts, allocates a first pod with only a share of a core,
 replays an adopted driver, idles, audits, and then plans for waiting pods while other pods come and go.
+Last, it plans for waiting pods while no holder can move, which is the longest search.
+
+Stalls and the steps of planners are CPU time of their thread. A busy machine lowers all shares of a core.
 
 The targets are for 5,000 nodes, with `--other` at version 0.2.0. Exit code 1 when one is missed.
 """
@@ -49,6 +52,8 @@ ROWS = {
     "garbage": Row("garbage after a replay, objects", most=3000),
     "wait": Row("a new pod's wait after the start, s", most=15),
     "busy": Row("with waiting pods, % of a core"),
+    "step": Row("longest step of a planner, ms", most=100),
+    "planning": Row("planners, no move fits, % of a core"),
 }
 
 
