@@ -9,6 +9,7 @@ value of a claim. `Finding.values` has these for people who may read the claim.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, StrEnum
@@ -491,7 +492,7 @@ class Cause(Enum):
     )
     KEPT_FOR_SUCCESSORS = (
         "device is kept for the next pods of a workload that is restarting",
-        "wait a minute, or add devices",
+        "wait until that workload has its pods again, or add devices",
         Actor.NOBODY,
     )
     NO_LOCK = (
@@ -745,7 +746,10 @@ def fold(
     advice."""
     if not counts:
         return f"0/{total} nodes are available: there are no nodes."
-    parts = sorted(f"{count} {_on_nodes(finding)}" for finding, count in counts.items())
+    by_text: Counter[str] = Counter()
+    for finding, count in counts.items():  # findings with other values have the same text
+        by_text[_on_nodes(finding)] += count
+    parts = sorted(f"{count} {text}" for text, count in by_text.items())
     listed = ", ".join(parts[:LISTED])
     if len(parts) > LISTED:
         listed += f", and {len(parts) - LISTED} more reasons"

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from sharing_affinity.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
+    from sharing_affinity.engine.reports.reservations import Reserved
     from sharing_affinity.inspection.unstarted_holders import Unstarted
     from sharing_affinity.runtime.kube.client import Client
 
@@ -35,7 +36,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "locks",
         help="show which devices are locked, and by whom",
         description="Show each device of each affinity pool: its lock, free capacity, claims, holders that "
-        "never started, and the pod that it is closed for. The locks are derived from the claims; no "
+        "never started, and whom it is reserved for. The locks are derived from the claims; no "
         "operator has to run.",
         epilog=_EPILOG,
     )
@@ -71,7 +72,7 @@ def run(args: argparse.Namespace) -> int:
         engine = simulation.engine
         engine.settle()
         unstarted = unstarted_holders.among(simulation, engine.device_uses(engine.affinity_pools()))
-        show(engine.lock_table(), [], args, unstarted)
+        show(engine.lock_table(), [], args, unstarted, engine.reservations(simulation.now))
         return GOOD
     from sharing_affinity.cli import _access
 
@@ -84,7 +85,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     import asyncio
     from dataclasses import replace
 
-    from sharing_affinity.cli import _access, _pending_pods
+    from sharing_affinity.cli import _access, _lock_pods
     from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.inspection import leadership
     from sharing_affinity.runtime.kube import snapshot
@@ -99,16 +100,16 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     for raw in sight.objects:
         engine.observe(Applied(raw), time.time())
     snapshot.settle(engine)
-    pods = _pending_pods.PendingPods(client, namespace, engine)
+    pods = _lock_pods.LockPods(client, namespace, engine)
     await pods.read(options)
     locks, shown = engine.lock_table(), None
 
     def show_changes() -> None:
         nonlocal shown
         table = pods.mark(locks)
-        if (content := [as_json(pool, pods.unstarted) for pool in table]) != shown:
+        if (content := [as_json(pool, pods.unstarted, pods.reserved) for pool in table]) != shown:
             shown = content
-            show(table, pods.unseen, args, pods.unstarted)
+            show(table, pods.unseen, args, pods.unstarted, pods.reserved)
 
     async def follow_locks() -> None:
         nonlocal locks
@@ -127,6 +128,7 @@ def show(
     unseen: Sequence[Mapping[str, Any]],
     args: argparse.Namespace,
     unstarted: Unstarted | None = None,
+    reserved: Sequence[Reserved] = (),
 ) -> None:
     """Print the table."""
     from sharing_affinity.cli._printing import formats
@@ -136,7 +138,7 @@ def show(
 
     every = list(table)
     wanted = [locks for locks in every if _wanted(locks, args.pool)]
-    pools = [as_json(locks, unstarted) for locks in wanted]
+    pools = [as_json(locks, unstarted, reserved) for locks in wanted]
     if args.pool and not pools and not args.watch:
         known = [name for locks in every for name in (locks.pool, f"{locks.driver}/{locks.pool}")]
         raise CommandError(f'affinity pool "{args.pool}" not found{suggestion(args.pool, known)}')
@@ -169,6 +171,9 @@ def show(
                 print(formats.wrap(f"device {name}/{device.device}: {device.reason}{holders}", "  ", ""))
             if device.closed_for:
                 print(f"device {name}/{device.device}: closed for pod {'/'.join(device.closed_for)}")
+        for one in reserved:
+            if one.device[:2] == (locks.driver, locks.pool) and one.owner.kind != "Pod":
+                print(f"device {'/'.join(one.device)}: reserved: {one.reason}")
         if not locks.status:
             print(formats.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
     _show_unstarted(pools, wide)
@@ -196,10 +201,17 @@ def _wanted(locks: Any, pool: str | None) -> bool:
     return not pool or pool in (locks.pool, f"{locks.driver}/{locks.pool}")
 
 
-def as_json(locks: Any, unstarted: Unstarted | None = None) -> dict[str, Any]:
+def as_json(
+    locks: Any, unstarted: Unstarted | None = None, reserved: Sequence[Reserved] = ()
+) -> dict[str, Any]:
     """A pool of the lock table as JSON."""
     from sharing_affinity.engine.types import WITHDRAWN
     from sharing_affinity.inspection.preemption import pod_fields
+    from sharing_affinity.inspection.reservations import fields
+
+    def reservations(device: str) -> dict[str, Any]:
+        found = [fields(one) for one in reserved if one.device == (locks.driver, locks.pool, device)]
+        return {"reservations": found} if found else {}
 
     def never_started(device: str, holder: Any) -> dict[str, Any]:
         here = (unstarted or {}).get((locks.driver, locks.pool, device), {})
@@ -223,6 +235,7 @@ def as_json(locks: Any, unstarted: Unstarted | None = None) -> dict[str, Any]:
                 "reason": device.reason,
                 **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                 **({"closedFor": pod_fields(device.closed_for)} if device.closed_for else {}),
+                **reservations(device.device),
                 "capacity": {
                     name: {"consumed": used, "total": total} for name, used, total in device.capacity
                 },

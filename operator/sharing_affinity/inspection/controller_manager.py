@@ -111,7 +111,7 @@ def stalled(simulation: Simulation) -> Iterator[str]:
 
 
 def _rival(simulation: Simulation, rollout: Rollout) -> str:
-    """A pod that waits for a device which a change of the setting empties. It races with the new pods."""
+    """A pod of higher priority that waits for a device which a change of the setting empties."""
     made = [simulation.every_pod[key] for key in rollout.made]
     gone = [*rollout.plan.old, *rollout.plan.surplus]
     old, new = ({entry.template for pod in pods for entry in pod.claims} for pods in (gone, made))
@@ -119,7 +119,9 @@ def _rival(simulation: Simulation, rollout: Rollout) -> str:
         return ""
     placed = (one for key in rollout.made if isinstance(one := simulation.decisions.get(key), Placed))
     used = {(r.driver, r.pool, r.device) for one in placed for w in one.writes for r in w.record.results}
-    return next(("/".join(plan.pod) for plan in plans if used.intersection(plan.devices)), "")
+    priority = max((pod.priority for pod in gone), default=0)
+    rivals = (plan for plan in plans if simulation.every_pod[plan.pod].priority > priority)
+    return next(("/".join(plan.pod) for plan in rivals if used.intersection(plan.devices)), "")
 
 
 def _why_stalled(rollout: Rollout) -> str:

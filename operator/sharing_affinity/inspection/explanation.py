@@ -22,6 +22,7 @@ from sharing_affinity.inspection import (
     partial_view,
     preemption,
     reported,
+    reservations,
     unstarted_holders,
 )
 from sharing_affinity.inspection.reported import OUTAGE as OUTAGE
@@ -133,6 +134,13 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             }
             for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
+        if reserved := reservations.in_the_way(
+            simulation.engine.reservations(simulation.now), pod, decision.diagnosis
+        ):
+            content["reservations"] = [
+                dict(zip(("driver", "pool", "device"), one.device, strict=True), **reservations.fields(one))
+                for one in reserved
+            ]
         if decision.corrections:
             content["corrections"] = [correction.text for correction in decision.corrections]
         if decision.stall is not None:

@@ -1,29 +1,16 @@
-"""The preemption of locks for commands: the plans that pods store, and plans as data."""
+"""The preemption of locks for commands: the times of stored plans, and plans as data."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.reader import format_time, parse_time
-from sharing_affinity.api.reasons import PREEMPTION
-from sharing_affinity.engine import Applied, Engine, Options, PodKey
-from sharing_affinity.engine.types import LockPreemption, Preempting
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.engine import PodKey
+from sharing_affinity.engine.types import Preempting
 
 JSON = dict[str, Any]
-
-
-def waiters(pods: Iterable[JSON]) -> dict[DeviceId, PodKey]:
-    """The pod that each device is closed for, by the conditions of these pods."""
-    engine = Engine(Options(lock_preemption=LockPreemption.CLOSE))
-    for raw in pods:
-        if any(condition["type"] == PREEMPTION for condition in raw["status"].get("conditions") or ()):
-            engine.observe(Applied(raw))
-    engine.resume_plans(0.0)  # decides between plans for the same device
-    return {device: plan.pod for plan in engine.plans() for device in plan.devices}
 
 
 def moved(pod: Pod, real_now: float, now: float) -> Pod:

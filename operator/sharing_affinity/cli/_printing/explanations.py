@@ -86,6 +86,10 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     advice = corrections | dict.fromkeys(
         (entry["actor"], entry["advice"]) for entry in reasons if entry["advice"]
     )
+    if reserved := [
+        (f"{one['pool']}/{one['device']}", one["reason"]) for one in content.get("reservations", ())
+    ]:
+        formats.table("Reserved devices", ("DEVICE", "REASON"), reserved)
     plans.show([content])
     if "outlook" in content:
         # The pod waits for its own devices, and no longer for any device.

@@ -161,13 +161,16 @@ class View:
 
     # --- the lock limit ---
 
+    def _of_namespace(self) -> Iterable[Reservation]:
+        return self.table.by_namespace.get(self.pod.meta.namespace, ())
+
     def promised(self, driver: str) -> list[DeviceId]:
         """List the reserved devices that count against the pod's lock limit."""
         return [device for device in self._promised if device[0] == driver]
 
     @cached_property
     def _promised(self) -> dict[DeviceId, Reservation]:
-        ours = self.table.by_namespace.get(self.pod.meta.namespace, ())
+        ours = self._of_namespace()
         return {
             d: one for one in ours if one.counts_for(self) and self._is_in_the_way(one) for d in one.devices
         }
@@ -182,7 +185,7 @@ class View:
 
     def own_devices(self) -> set[DeviceId]:
         """Find the devices that are reserved for the pod's workload."""
-        ours = self.table.by_namespace.get(self.pod.meta.namespace, ())
+        ours = self._of_namespace()
         return {d for one in ours if one.owner == self.workload and self._applies(one) for d in one.devices}
 
     def headroom(self, driver: str, planned: Iterable[Hashable] = ()) -> float:

@@ -43,7 +43,7 @@ SEARCHES: Final = 2000
 FULL: Final = 5
 _SETS: Final = 256
 """Combinations of devices, or of victims, to try. Up to eight, that is all of them."""
-STEP: Final = 100
+STEP: Final = 25
 """Nodes and device searches after which a step ends."""
 
 _NOBODY: Final = Victims()

@@ -184,7 +184,7 @@ class Restarts:
                     kept = self._reserve(pod, workload, device, now)
                     if claim.meta.uid not in kept.left:
                         kept.grown_at = now
-                        state.workload_objects.controller(workload, now)  # to be read when the device is free
+                    state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
                     kept.left[claim.meta.uid] = Share(pod.meta.uid, tuple(h for d, h in held if d == device))
                     kept.left_at = now
                     concerned.update(one.owner for one in self._table.by_device[device])

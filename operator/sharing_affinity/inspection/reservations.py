@@ -1,0 +1,42 @@
+"""The reservations that a command can know of: those of stored plans, and of pods that are still ending."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine import Engine, Options
+from sharing_affinity.engine.reports.reservations import Reserved
+from sharing_affinity.engine.types import Diagnosis
+
+
+def with_pods(engine: Engine, options: Options, pods: Iterable[Pod], now: float) -> Engine:
+    """Make an engine that knows these pods too, as a new operator with the features of ``options`` would."""
+    options = replace(engine.options, lock_preemption=options.lock_preemption, repack=options.repack)
+    inventory, informed = engine.inventory(), Engine(options, engine.extractions)
+    informed.workloads.objects.on_demand = True
+    for kind, views in (*inventory.setting, ("ResourceClaim", inventory.claims), ("Pod", pods)):
+        for view in views:
+            informed.take(kind, view, now)
+    informed.resume_plans(now)
+    return informed
+
+
+def in_the_way(reserved: Iterable[Reserved], pod: Pod, diagnosis: Diagnosis) -> list[Reserved]:
+    """Select the reservations on the devices that a pod matches, and those that use up its lock limit."""
+    devices = {(one.driver, one.pool, one.device) for node in diagnosis.nodes for one in node.devices}
+    is_limited = any(reason.cause is Cause.LOCK_LIMIT for reason in diagnosis.counts())
+    return [
+        one
+        for one in reserved
+        if one.owner != Ref("Pod", *pod.key)
+        and (one.device in devices or (is_limited and one.owner.namespace == pod.meta.namespace))
+    ]
+
+
+def fields(reserved: Reserved) -> dict[str, Any]:
+    return {"for": reserved.owner._asdict(), "reason": reserved.reason}
