@@ -212,7 +212,8 @@ class NodeGroupHandlers(Handlers):
 
     async def _handle(self, login: Login) -> None:
         def follow(name: str, uid: str) -> None:
-            self._loop.call_soon_threadsafe(self._replica.node_groups.follow, name, uid)
+            with contextlib.suppress(RuntimeError):  # the operator has stopped, and its loop is closed
+                self._loop.call_soon_threadsafe(self._replica.node_groups.follow, name, uid)
 
         await self._operate(make_node_group_registry(follow), login)
 

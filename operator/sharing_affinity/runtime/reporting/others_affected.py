@@ -160,9 +160,10 @@ class OthersAffected:
                 self._last[key] = _Replayed(seen, versions, outlook, cost())
         except Exception:
             # The fence must not depend on this advice.
-            log.exception("replay failed", driver=name)
-            if self._metrics is not None:
-                self._metrics.count_errors(Planner.ADOPTION)
+            if self._leading():  # an operator that is stopping can start no thread
+                log.exception("replay failed", driver=name)
+                if self._metrics is not None:
+                    self._metrics.count_errors(Planner.ADOPTION)
             outlook = Outlook(complete=False)
         return outlook, cost()
 
