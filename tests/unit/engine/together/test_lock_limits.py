@@ -59,3 +59,29 @@ def test_a_namespace_reserves_no_more_devices_than_its_limit(kind, limit, reserv
     for subnet in "wxyz":
         world.start(subnet, subnet, namespace=OTHER)
     assert 4 - reserved <= len(world.held(OTHER)) <= 4 - bool(reserved)
+
+
+def restarting_at_the_limit():
+    """The limit is 1. A Deployment has left n0, and another namespace has its subnet on n1."""
+    world = Bounded(bounded(1), 2)
+    for number in range(3):
+        assert world.start(f"other-{number}", "a", namespace=OTHER, nodeSelector={HOST: "n1"})
+    world.declare("Deployment", replicas=4)
+    world.fill("a", n0=4)
+    for number in range(4):
+        world.end(f"web-{number}")
+    return world
+
+
+def test_a_new_pod_does_not_use_up_the_limit_that_its_siblings_need():
+    world = restarting_at_the_limit()
+    assert all(world.replica(f"web-new-{number}", "a") for number in range(4))
+    assert world.held() == {("n0", "eth0")}
+
+
+def test_no_other_pod_joins_a_lock_with_the_part_of_the_limit_that_a_restart_needs():
+    world = restarting_at_the_limit()
+    assert not world.start("joiner", "a")
+    assert all(world.replica(f"web-new-{number}", "b") for number in range(4))
+    world.wait(12)
+    assert world.devices("joiner")

@@ -7,6 +7,10 @@ from harness import objects as o
 from harness.apps import workload
 from harness.rollouts import Rolling, nodes
 
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine.workloads.objects import Answers
+
 REPLICAS = 8
 OLD, NEW = ([f"web-{prefix}{number}" for number in range(REPLICAS)] for prefix in ("", "new-"))
 REVISION = "deployment.kubernetes.io/revision"
@@ -74,3 +78,50 @@ def test_after_an_outage_only_a_rival_of_higher_priority_goes_before_the_success
         replace_pods(world)
     world.fail_over()
     assert running(world) == NEW[:replicas] + ["rival"] * (replicas < REPLICAS)
+
+
+def test_the_first_lists_may_show_the_ending_pods_before_their_claims():
+    world = Rolling(*nodes("n1"))
+    world.declare("Deployment", replicas=1)
+    world.fill("a", n1=1)
+    world.terminate("web-0")
+    world.fail_over()
+    assert [one.owner.name for one in world.engine.reservations(world.now)] == ["web"]
+    assert not world.start("joiner", "a")
+
+
+def test_a_workload_that_is_new_does_not_overtake():
+    world = Rolling(*nodes("n1"))
+    assert world.start("job", "j")
+    assert not world.start("rival", "r")
+    with patch.object(world, "run"):
+        world.end("job")
+        world.now += 10
+        world.declare("Deployment", replicas=1)
+        raw = world.objects["Deployment", "default", "web"]
+        world.show(raw | {"metadata": o.meta("web", "default", created=format_time(world.now))})
+        world.replica("web-0", "a")
+    world.fail_over()
+    world.wait(12)
+    assert (world.devices("rival"), world.devices("web-0")) == (["eth1"], [])
+
+
+@pytest.mark.parametrize(("answers", "first"), [(True, NEW[0]), (False, "rival")])
+def test_decisions_wait_two_seconds_at_most_for_the_controllers(answers, first):
+    world = recreating()
+    with patch.object(world, "run"):
+        replace_pods(world)
+    web = Ref("Deployment", "default", "web")
+    stored = world.objects.pop(web)
+    world.engine = world.restarted().engine
+    objects = world.engine.workloads.objects
+    objects.on_demand = True
+    world.engine.resume_plans(world.now)
+    assert (world.engine.work(world.now, world.new_uuid), [*objects.wanted]) == ((), [web])
+    assert world.engine.next_at() == world.now + 2
+    if answers:
+        objects.note(Answers({web: stored}, {}), world.now)
+    else:
+        world.now += 2
+    world.engine.plan(world.now)
+    assert world.engine.work(world.now, world.new_uuid)[0].pod == ("default", first)

@@ -45,3 +45,13 @@ def test_a_restart_uses_none_of_the_limit_of_another_namespace():
     world.end("web-0")
     assert world.start("tenant", "t", namespace=OTHER)
     assert world.held(OTHER) == {("n1", "eth0")}
+
+
+def test_a_restart_is_over_when_the_pods_are_back_also_if_no_controller_is_read():
+    world = Rolling(*nodes("n1", "n2"))
+    world.kind, world.engine.workloads.objects.on_demand = "Deployment", True
+    assert world.replica("web-0", "a", node="n1")
+    world.end("web-0")
+    assert not world.start("waiter", "w", nodeSelector={"kubernetes.io/hostname": "n1"})
+    assert world.replica("web-1", "a", node="n2")
+    assert world.engine.reservations(world.now) == ()

@@ -1,0 +1,26 @@
+"""Reservations in `locks` and `explain`."""
+
+import pytest
+from harness import objects as o
+from harness.apps import workload
+from harness.rollout_dumps import Dump
+
+WEB = {"for": {"kind": "Deployment", "namespace": "default", "name": "w"}}
+WEB["reason"] = "Deployment default/w is restarting"
+
+
+def restarting(cli, replicas=1):
+    """The only pod of a Deployment is ending, and a pod with another subnet waits."""
+    dump = Dump(cli, "Deployment", "n1/eth0").run("n1/eth0")
+    (pod,) = (raw for raw in dump.objects if raw["kind"] == "Pod")
+    pod["metadata"]["deletionTimestamp"] = o.EPOCH
+    stored = workload("Deployment", "w", "a", replicas=replicas) | {"metadata": o.meta("w", "default")}
+    return dump.file(stored, o.claim("waiter", "B"), o.pod("waiter"))
+
+
+@pytest.mark.parametrize("replicas", [0, 1])
+def test_locks_names_the_workload_that_wants_its_device_back(cli, replicas):
+    file = restarting(cli, replicas)
+    (device,) = cli.answer("locks", "-f", file)["pools"][0]["devices"]
+    assert device.get("reservations") == ([WEB] if replicas else None)
+    assert (f"n1/eth0: reserved: {WEB['reason']}" in cli.run("locks", "-f", file)[1]) == bool(replicas)

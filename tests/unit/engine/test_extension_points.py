@@ -1,0 +1,44 @@
+"""A feature that is off is never called."""
+
+import sys
+from pathlib import Path
+
+import pytest
+from harness.node_groups import node_group
+from harness.rollouts import Rolling
+
+
+def features_called(world, holder="holder", waiter="waiter"):
+    """Play a pod that runs, one that waits, and the end of both."""
+    called = set()
+
+    def note(frame, event, _):
+        parts = Path(frame.f_code.co_filename).parts
+        if event == "call" and parts[-3:-2] == ("features",):
+            called.add(parts[-2])
+
+    sys.setprofile(note)
+    try:
+        assert world.start(holder, "a")
+        assert not world.start(waiter, "w")
+        world.end(holder)
+        world.end(waiter)
+    finally:
+        sys.setprofile(None)
+    return called
+
+
+@pytest.mark.parametrize(
+    ("options", "features"),
+    [({}, set()), ({"mode": "evict"}, {"preemption"}), ({"repack": True}, {"preemption", "repacking"})],
+)
+def test_only_the_features_of_the_flags_are_called(options, features):
+    assert features_called(Rolling(**options)) == {"rollouts", *features}
+
+
+def test_node_groups_are_called_while_one_exists():
+    world, group = Rolling(), node_group()
+    world.show(group)
+    assert features_called(world) == {"rollouts", "node_groups"}
+    world.gone(group["kind"], group["metadata"]["name"])
+    assert features_called(world, "first", "second") == {"rollouts"}
