@@ -1,7 +1,7 @@
 """The scheduling cycle: decides on the pod whose turn it is, and assumes the placement or parks the pod.
 
-Equal pods share a refusal. The members of a gang have one turn together. The features learn
-of each pod that was placed or found no node (:mod:`extension_points`).
+Equal pods share a refusal. The members of a gang have one turn together. The features learn of each pod that
+was placed or found no node (:mod:`extension_points`).
 """
 
 from __future__ import annotations

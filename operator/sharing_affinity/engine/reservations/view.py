@@ -80,11 +80,10 @@ class View:
 
     def restrict(self, problem: Problem) -> Restriction:
         """Apply the reservations to the devices of one node."""
-        leaves = [
-            leaf for claim in problem.requests for ways in claim for leaf in ways if not leaf.spec.admin
-        ]
+        requests = [ways for claim in problem.requests for ways in claim]
+        leaves = [leaf for ways in requests for leaf in ways if not leaf.spec.admin]
         keys = {found.keys for found in problem.keys.values() if isinstance(found, Extracted)}
-        wanted = sum(max(leaf.count for leaf in ways) for claim in problem.requests for ways in claim)
+        wanted = sum(max(leaf.count for leaf in ways) for ways in requests)
         found = Restriction(set(), [], {})
         for place in self.places:
             found.shares.extend(place.holds)
@@ -92,12 +91,8 @@ class View:
             found.reasons.update((device, reason) for device, _ in place.holds)
         for device, candidate in {one.id: one for leaf in leaves for one in leaf.candidates}.items():
             here = ((device, one) for one in self.table.by_device.get(device, ()))
-            closing = next((r for _, r in self._closing(here, keys)), None)
-            if (
-                closing := closing
-                or self._needing_counters(candidate, keys, wanted)
-                or self._needing_limit(device)
-            ):
+            closing = next((r for _, r in self._closing(here, keys)), None) or self._needing_limit(device)
+            if closing := closing or self._needing_counters(candidate, keys, wanted):
                 found.closed.add(device)
                 found.reasons[device] = closing.finding()
                 continue
@@ -142,7 +137,8 @@ class View:
             lacks_room = own is not None and capacity.fits(amounts, totals, derive(used, device[0]).consumed)
             if not lacks_room and (reservation is own or self._is_in_the_way(reservation)):
                 used.append(hold)
-                yield from [(reservation, hold)] if reservation is not own else []
+                if reservation is not own:
+                    yield reservation, hold
 
     # --- room on nodes ---
 
@@ -170,10 +166,8 @@ class View:
 
     @cached_property
     def _promised(self) -> dict[DeviceId, Reservation]:
-        ours = self._of_namespace()
-        return {
-            d: one for one in ours if one.counts_for(self) and self._is_in_the_way(one) for d in one.devices
-        }
+        counting = (one for one in self._of_namespace() if one.counts_for(self) and self._is_in_the_way(one))
+        return {device: one for one in counting for device in one.devices}
 
     def _needing_limit(self, device: DeviceId) -> Reservation | None:
         """Find a reservation whose part of the lock limit the pod would take by joining a device."""

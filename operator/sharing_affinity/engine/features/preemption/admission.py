@@ -128,7 +128,7 @@ class Admission:
             evaluates = state.extractions.busy or state.device_index.busy or state.pool_cache.stale
             if isinstance(reason, NotReady) and not evaluates:
                 return Changes()  # its claim has a lost write, and the pod is offered again after that
-            self._queued[key] = {} if isinstance(reason, NotReady) else searches
+            self._queued[key] = searches
             heapq.heappush(self._order, place)
             return None if isinstance(reason, NotReady) else Changes()
         return self._begin(*proposal, now) if proposal is not None else Changes()
@@ -139,57 +139,43 @@ class Admission:
     def _plan(self, searches: dict[str, Search], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
         """Return a new plan, and those that have to end for it."""
         pod, plans = attempt.pod, self.plans
-        own, planner = (
-            plans.by_pod.get(pod.key),
-            Planner(plans, attempt, self.scope(attempt.now, NODES, searches)),
-        )
-        ahead = list(self._serving(attempt, planner))
+        planner = Planner(plans, attempt, self.scope(attempt.now, NODES, searches))
+        own, ahead = plans.by_pod.get(pod.key), list(self._serving(attempt, planner))
         may_plan = self.may_close(attempt) and not attempt.view.own_places() and self._has_share(attempt)
         may_plan = may_plan and not any(plan.victims for plan in ahead)
-        option = self._option(attempt, planner, bool(own or ahead), searches) if may_plan else None
-        if option is not None and not self.is_within_limits(attempt, devices_of(option.outcome.solution)):
-            option = None
-        displaced = self.displaced(pod, option.devices) if option is not None else None
-        plan = None
-        if option is not None and displaced is not None:
-            plan = note(self._plan_of(attempt, option), attempt, option.outcome)
+        option = self._option(attempt, planner, closes=not (own or ahead)) if may_plan else None
+        plan, displaced = None, None
+        if option is not None and self.is_within_limits(attempt, devices_of(option.outcome.solution)):
+            displaced = self.displaced(pod, option.devices)
+            plan = (
+                None if displaced is None else note(self._plan_of(attempt, option), attempt, option.outcome)
+            )
         self._planned(pod, [*filter(None, (plan, own, *ahead))])
         if plan is None:
             if plans.by_pod and own is None:  # without other plans, none can be in the way
                 self._passed_over.add(pod.key)
             return None
-        return plan, [
-            *dict.fromkeys(filter(None, (own, *map(plans.by_device.get, plan.devices), *(displaced or ()))))
-        ]
+        rivals = filter(None, (own, *map(plans.by_device.get, plan.devices), *(displaced or ())))
+        return plan, list(dict.fromkeys(rivals))
 
-    def _option(
-        self,
-        attempt: Attempt,
-        planner: Planner,
-        has_closing: bool,
-        searches: dict[str, Search],
-        evicts: bool = True,
-    ) -> Option | None:
-        """Find victims, or else devices to close. ``has_closing``: a closing serves the pod already."""
+    def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
+        """Find victims, or else devices to close, as far as arguments and settings allow."""
         state, pod, now, mode = self._state, attempt.pod, attempt.now, self._state.options.lock_preemption
-        closes = mode != LockPreemption.OFF and not has_closing and pod.meta.uid not in self.plans.returning
+        closes = closes and mode != LockPreemption.OFF and pod.meta.uid not in self.plans.returning
         evicts = evicts and mode == LockPreemption.EVICT and self.may_evict(pod, now)
-        self._offset += NODES * (not searches and (closes or evicts))
-        option = (
-            planner.to_evict(Allowance.beside_plans(self.plans, self.plans.by_pod.get(pod.key)))
-            if evicts
-            else None
-        )
+        if (closes or evicts) and not planner.scope.searches:
+            self._offset += NODES  # for the next pod
+        own = self.plans.by_pod.get(pod.key)
+        option = planner.to_evict(Allowance.beside_plans(self.plans, own)) if evicts else None
         if option is not None and option.victims:
             return None if is_served_soon(self.placer, state, pod, now) else option
         return option or planner.to_close() if closes else None
 
     def _content(self, attempt: Attempt, option: Option) -> StoredPlan:
-        victims, pod = tuple(victim.meta.uid for victim in option.victims), attempt.pod
-        evicted = not victims and pod.meta.uid in self.plans.evicted
-        return StoredPlan(
-            self.plans.start_of(pod, attempt.now), option.node, option.devices, victims, evicted
-        )
+        victims = tuple(victim.meta.uid for victim in option.victims)
+        evicted = not victims and attempt.pod.meta.uid in self.plans.evicted
+        since = self.plans.start_of(attempt.pod, attempt.now)
+        return StoredPlan(since, option.node, option.devices, victims, evicted)
 
     def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
         return self.plans.new(attempt.pod, self._content(attempt, option), attempt.now)
@@ -284,9 +270,7 @@ class Admission:
         pod, left = attempt.pod, attempt.view.headroom
         others = (p for key, p in self.plans.by_pod.items() if key[0] == pod.key[0] and key != pod.key)
         ahead = (p for p in others if p.victims or rank(p.waiter) < rank(pod))
-        planned = [
-            device for plan in ahead if not self._state.is_served(plan.waiter) for device in plan.devices
-        ]
+        planned = [d for plan in ahead if not self._state.is_served(plan.waiter) for d in plan.devices]
         return all(
             left(driver, (one for one in planned if one[0] == driver)) > 0
             and left(driver, (one for one in (*planned, *devices) if one[0] == driver)) >= 0

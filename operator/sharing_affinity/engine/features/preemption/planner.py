@@ -91,7 +91,7 @@ class Planner:
     """Plans for the pod of ``attempt``. Methods raise `Abort`, `NotReady` and `UnfinishedError`."""
 
     def __init__(self, plans: Plans, attempt: Attempt, scope: Scope) -> None:
-        self._plans, self._given, self._attempt, self._scope = plans, attempt, attempt, scope
+        self._plans, self._given, self._attempt, self.scope = plans, attempt, attempt, scope
         self._state, self._pod, self._rests = attempt.state, attempt.pod, scope.rests
         self._searches, self._is_taken = 0, partial(_is_taken, plans, attempt.pod, False)
         claims = attempt.pod_claims
@@ -158,17 +158,18 @@ class Planner:
             held = self._held(node) if (node := self._state.nodes.get(name)) else None
             return on_node(node, held, bound) if node and held else None
 
-        searches = {} if self._scope.searches is None else self._scope.searches
+        searches = {} if self.scope.searches is None else self.scope.searches
         search = searches[purpose] = searches.get(purpose) or Search(self._names(among))
         best, self._searches, step_end = None, search.searches, search.searches + STEP
         while search.left:
-            if self._searches >= step_end and self._scope.searches is not None:
+            if self._searches >= step_end and self.scope.searches is not None:
                 search.searches = self._searches
                 raise UnfinishedError
-            if (found := try_node(name := search.left.pop(), search.bound)) is not None:
-                best, search.best, search.bound = found, name, found.cost
+            if (found := try_node(search.left[-1], search.bound)) is not None:
+                best, search.best, search.bound = found, search.left[-1], found.cost
+            search.left.pop()  # only now, because `NotReady` repeats the node
             search.compared, step_end = search.compared + bool(search.best), step_end - 1
-            if search.compared >= self._scope.nodes or self._searches >= SEARCHES or is_final(best):
+            if search.compared >= self.scope.nodes or self._searches >= SEARCHES or is_final(best):
                 search.left.clear()
         self._searches = 0
         if search.best and (best := best or try_node(search.best, (inf,))) is None:
@@ -181,7 +182,7 @@ class Planner:
         choice = choose(self._state, self._attempt.reader, self._attempt.pod_claims)
         allowed = set[str]().union(*choice.matching) & self._state.nodes.keys()
         names = sorted(allowed.intersection(*(some for some in (choice.only, among) if some is not None)))
-        start = self._scope.offset % len(names) if names else 0
+        start = self.scope.offset % len(names) if names else 0
         return (names[start:] + names[:start])[::-1]
 
     def _held(self, node: Node) -> dict[DeviceId, list[Holder]]:

@@ -90,10 +90,8 @@ class RepackAdmission(Admission):
         try:
             return super().step(now)
         except _UnreadError:
-            self._reading[key], self._offset = (
-                before,
-                self._offset - NODES * (not before),
-            )  # to repeat the step
+            self._reading[key] = before  # the step is repeated after the reads, at the same nodes
+            self._offset -= 0 if before else NODES
             return Changes()
         finally:
             if key not in self._queued and key not in self._reading:
@@ -102,29 +100,21 @@ class RepackAdmission(Admission):
                 if key in state.pending:  # also after an error: the plan for new nodes waits for this answer
                     self.plans.helps.setdefault(key, False)
 
-    def _option(
-        self,
-        attempt: Attempt,
-        planner: Planner,
-        has_closing: bool,
-        searches: dict[str, Search],
-        evicts: bool = True,
-    ) -> Option | None:
+    def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
         repacks = self.may_disrupt(attempt.pod, attempt.now) and len(self.plans.active) < REPACKINGS
-        option, coming = self._repacking(attempt, searches) if repacks else (None, False)
-        return option or super()._option(attempt, planner, has_closing, searches, evicts=not coming)
+        option, coming = self._repacking(attempt, planner.scope.searches) if repacks else (None, False)
+        return option or super()._option(attempt, planner, closes, evicts=not coming)
 
-    def _repacking(self, attempt: Attempt, searches: dict[str, Search]) -> tuple[Option | None, bool]:
+    def _repacking(self, attempt: Attempt, searches: dict[str, Search] | None) -> tuple[Option | None, bool]:
         """Find the best moves, and whether the pod's room is coming without them."""
         now, began = attempt.now, self._began[attempt.pod.key]
         repacker = Repacker(self.plans, self.placer, now, began - RECENT)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
-        self._offset += NODES * (not searches)
+        self._offset += 0 if searches else NODES
         scope = self.scope(now, NODES, searches)
-        # Few devices are all tried. Then the same one wins among equals as in a simulation.
-        planner = RepackPlanner(
-            self.plans, attempt, scope if len(survey) > NODES // 4 else scope._replace(offset=0)
-        )
+        if len(survey) <= NODES // 4:  # all are tried, so let the same one win as in a simulation
+            scope = scope._replace(offset=0)
+        planner = RepackPlanner(self.plans, attempt, scope)
         try:
             option = planner.to_repack(repacker, survey)
             coming = option is not None and is_room_coming(self.placer, attempt, repacker.workloads, now)
@@ -159,10 +149,7 @@ class RepackAdmission(Admission):
         raise UnfinishedError
 
     def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
-        repacker, movers = (
-            Repacker(self.plans, self.placer, attempt.now),
-            [move.mover for move in option.moves],
-        )
+        repacker, movers = Repacker(self.plans, self.placer, attempt.now), [one.mover for one in option.moves]
         replicas = {one.pod.owner_uid: len(repacker.siblings(one.pod)) for one in movers}
         content = self._content(attempt, option)._replace(
             replicas=tuple(sorted(replicas.items())), together=repacker.together(movers)

@@ -26,7 +26,7 @@ from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine.reservations.table import Reservation
+from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import RECHECK, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.workloads.objects import revision_of, service_of
@@ -72,6 +72,7 @@ class KeptDevice(Reservation):
         self._state: ClusterState = weakref.proxy(state)
         self.owner, self.priority, self.devices, self._node = owner, pod.priority, (device,), pod.node_name
         self.progress, self.left_at, self.grown_at = progress, -inf, -inf
+        """When a pod last began to end or went, and when a share was last added."""
         self.left: dict[str, Share] = {}
 
     def until(self) -> float:
@@ -108,7 +109,7 @@ class KeptDevice(Reservation):
 
     def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         holders = {hold.uid for hold in view.table.ledger.occupancy(device).holds}
-        leaving = (one.left for one in view.table.by_device[device] if isinstance(one, KeptDevice))
+        leaving = (one.left for one in _kept_on(view.table, device))
         if not self._outranks(view) or holders.difference(*leaving):
             return False
         if (own := view.own(device)) is None:
@@ -127,14 +128,13 @@ class KeptDevice(Reservation):
         return [replace(hold, uid="kept", keys=occupancy.keys) for hold in holds]
 
     def _is_unbound_successor(self, hold: Hold) -> bool:
-        pods = map(
-            self._state.pods.__getitem__, self._state.pods_of_claim.get((hold.namespace, hold.claim), ())
-        )
-        return any(not pod.node_name and service_of(pod) == self.owner for pod in pods)
+        keys = self._state.pods_of_claim.get((hold.namespace, hold.claim), ())
+        return any(not (pod := self._state.pods[k]).node_name and service_of(pod) == self.owner for k in keys)
 
     def counts_for(self, view: View) -> bool:
-        own = view.own(self.devices[0]) if self._outranks(view) else self
-        return own is None or own.priority < self.priority
+        """A device that is also reserved for the pod's own workload counts only for a higher priority."""
+        own = view.own(self.devices[0])
+        return self._outranks(view) and (own is None or own.priority < self.priority)
 
 
 class Restarts:
@@ -187,7 +187,7 @@ class Restarts:
                     state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
                     kept.left[claim.meta.uid] = Share(pod.meta.uid, tuple(h for d, h in held if d == device))
                     kept.left_at = now
-                    concerned.update(one.owner for one in self._table.by_device[device])
+                    concerned.update(one.owner for one in _kept_on(self._table, device))
         for owner in concerned & self._progress.keys():
             self._progress[owner].note(pod.meta.uid, overdue, now)
 
@@ -202,12 +202,11 @@ class Restarts:
                 if one.key in state.pending and not state.is_served(one):
                     state.pending.put(one)
         if (kept := self.by_workload[workload].get(device)) is None:
-            kept = self.by_workload[workload][device] = KeptDevice(
-                state, pod, workload, device, self._progress[workload]
-            )
-            for other in (
-                one for one in self._table.by_device.get(device, ()) if isinstance(one, KeptDevice)
-            ):
+            kept = KeptDevice(state, pod, workload, device, self._progress[workload])
+            self.by_workload[workload][device] = kept
+            for other in _kept_on(
+                self._table, device
+            ):  # the device is not clean before their pods have ended
                 for uid in other.progress.awaited.keys() & {share.pod_uid for share in other.left.values()}:
                     kept.progress.note(uid, other.progress.awaited[uid], now)
             self._table.add(kept)
@@ -222,9 +221,8 @@ class Restarts:
                 self._release([] if kept.left else [kept])
         if own and not state.workload_objects.has_revisions(workload):
             pods = state.workload_objects.pods_of(workload)
-            if len(pods) >= self._progress[workload].replicas and all(
-                p.node_name and not _ends(p) for p in pods
-            ):
+            are_back = all(one.node_name and not _ends(one) for one in pods)
+            if are_back and len(pods) >= self._progress[workload].replicas:
                 self._release([*own.values()])
 
     def sweep(self, now: float) -> None:
@@ -235,6 +233,10 @@ class Restarts:
         for workload, progress in self._progress.items():
             progress.min_ready = getattr(views.get(workload), "min_ready", progress.min_ready)
         self._release([kept for kept in self._all() if now >= kept.until()])
+        self._trim(now)
+
+    def _trim(self, now: float) -> None:
+        """Keep the most important and newest clean devices that the lock limits allow."""
         limited = (k for k in self._all() if self._table.headroom(k.devices[0][0], k.owner.namespace) < inf)
         within: dict[tuple[str, str], list[DeviceId]] = {}
         cache: dict[Hashable, bool] = {}
@@ -260,6 +262,10 @@ class Restarts:
             del self.by_workload[kept.owner][kept.devices[0]]
             if not self.by_workload[kept.owner]:
                 del self.by_workload[kept.owner], self._progress[kept.owner]
+
+
+def _kept_on(table: Table, device: DeviceId) -> list[KeptDevice]:
+    return [one for one in table.by_device.get(device, ()) if isinstance(one, KeptDevice)]
 
 
 def _ends(pod: Pod) -> bool:
