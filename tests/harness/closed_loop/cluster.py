@@ -38,7 +38,7 @@ class Cluster(Autoscaled):
         self.machine = machine
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
         self.log, self.ran, self.made, self.born, self.lost = [], {}, 0, {}, set()
-        self.ready_at = {}
+        self.ready_at, self.defers_preemption = {}, False
         self.on_plan = lambda cluster, plan: None
 
     def fork(self, **attributes):
@@ -374,7 +374,7 @@ class Cluster(Autoscaled):
         victims = [other for other in scene.pods_on(node) if self.asks_of[other].priority < ask.priority]
         if node not in scene.zones or not scene.without(victims, scene.held).has_room(pod, node):
             return False
-        if self.nominated.get(pod) == node and self.ends_at.keys() & victims:
+        if self.defers_preemption or (self.nominated.get(pod) == node and self.ends_at.keys() & victims):
             return True
         units = {self._unit_of(other, scene) for other in victims}
         for unit in sorted(units, key=self._importance):

@@ -138,22 +138,29 @@ def of_commands(cluster):
     with_nodes = {pod for pod in keyless if cluster.asks_of[pod].zone in zones}
     agrees = with_nodes <= warned <= keyless and not any(map(nodes.get, keyless))
     require(agrees, "preflight agrees with simulate", warned, keyless)
-    played = cluster.fork(autoscaling=False)
-    played.obey = lambda order: None  # time stands still in a simulation, so no pod is evicted
-    played.run()
+    played = _played_at_once(cluster)
+    if any(entry[0] == "preempt" for entry in played.log[len(cluster.log) :]):
+        # A victim that is already ending changes the scores of nodes. `simulate` shows the other order.
+        played = _played_at_once(cluster, decisions_first=True)
     if any(entry[0] == "end" for entry in played.log[len(cluster.log) :]):
         return  # the operator reviews plans ten times a second, so which pod finds the device open is a race
     if any(played.asks_of[pod].spreads for pod in played.nominated):
         return  # its next replica waits for this bind, and other pods may pass meanwhile
     true = {pod: played.ran.get(pod) or played.nominated.get(pod) for pod in pods}
-    if any(entry[0] == "preempt" for entry in played.log[len(cluster.log) :]):
-        # Whether a victim is already ending at the next decision is a race, and changes the scores of nodes.
-        nodes, true = (
-            {pod: on[pod] if pod in played.nominated else bool(on[pod]) for pod in pods}
-            for on in (nodes, true)
-        )
     predicted, found = (Counter((cluster.asks_of[pod].app, on[pod]) for pod in pods) for on in (nodes, true))
     require(predicted == found, "simulate comes true", predicted - found, found - predicted)
+
+
+def _played_at_once(cluster, *, decisions_first=False):
+    """Play a copy of the cluster while time stands still, as in a simulation. So no pod is evicted."""
+    played = cluster.fork(autoscaling=False)
+    played.obey = lambda order: None
+    if decisions_first:
+        played.defers_preemption = True
+        played.run()
+        played.defers_preemption = False
+    played.run()
+    return played
 
 
 def of_questions(cluster):
