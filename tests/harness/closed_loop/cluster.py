@@ -31,14 +31,16 @@ class Broken(AssertionError):  # noqa: N818 - a verdict
 
 
 class Cluster(Autoscaled):
-    """``log`` has all that was done. ``on_plan`` is called with each new plan of the preemption of locks."""
+    """``log`` has all that was done, and ``first_entry`` its length when each pod was created. ``on_plan`` is
+    called with each new plan of the preemption of locks."""
 
-    def __init__(self, machine=workloads.PLAIN, mode="off", most=0, **options):
-        super().__init__(most, *workloads.setting(), mode=mode, closed_share=1.0, **TIMES, **options)
+    def __init__(self, machine=workloads.PLAIN, mode="off", most=0, tenancy=None, **options):
+        self.tenancy, self.namespaces = tenancy or workloads.Tenancy(), {}
+        super().__init__(most, *workloads.setting(tenancy), mode=mode, closed_share=1.0, **TIMES, **options)
         self.machine = machine
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
         self.log, self.ran, self.made, self.born, self.lost = [], {}, 0, {}, set()
-        self.ready_at, self.defers_preemption = {}, False
+        self.ready_at, self.first_entry, self.defers_preemption = {}, {}, False
         self.on_plan = lambda cluster, plan: None
 
     def fork(self, **attributes):
@@ -58,8 +60,12 @@ class Cluster(Autoscaled):
     def named(self, kind, namespace=""):
         return {key[2]: raw for key, raw in self.objects.items() if key[:2] == (kind, namespace)}
 
+    def key(self, name):
+        """The namespace and name of a pod or claim."""
+        return self.namespaces.get(name, "default"), name
+
     def node_of(self, pod):
-        return self.objects["Pod", "default", pod]["spec"].get("nodeName", "")
+        return self.objects["Pod", *self.key(pod)]["spec"].get("nodeName", "")
 
     def waiting(self):
         """The pods without a node, in kube-scheduler's order."""
@@ -75,16 +81,19 @@ class Cluster(Autoscaled):
             for claim, want in ask.claims(pod).items():
                 if allocation := self.status_of(claim).get("allocation"):
                     results = allocation["devices"]["results"]
-                    held[claim] = Held(results[0]["pool"], tuple(r["device"] for r in results), want)
+                    devices = tuple(result["device"] for result in results)
+                    held[claim] = Held(results[0]["pool"], devices, want, ask.namespace)
         zones = {name: raw["metadata"]["labels"][ZONE] for name, raw in self.named("Node").items()}
-        return Scene(self.machine, dict(self.asks_of), zones, where, held, frozenset(self.ends_at))
+        return Scene(
+            self.machine, dict(self.asks_of), zones, where, held, frozenset(self.ends_at), self.tenancy
+        )
 
     def status_of(self, claim):
-        return self.objects["ResourceClaim", "default", claim].get("status") or {}
+        return self.objects["ResourceClaim", *self.key(claim)].get("status") or {}
 
     def set_status(self, claim, **status):
         """The operator removes the record of a claim that has lost its allocation."""
-        raw = {**self.objects["ResourceClaim", "default", claim], "status": status}
+        raw = {**self.objects["ResourceClaim", *self.key(claim)], "status": status}
         self.show(raw, *([] if status else [{**raw, "metadata": {**raw["metadata"], "annotations": {}}}]))
 
     # Input.
@@ -125,12 +134,14 @@ class Cluster(Autoscaled):
         self.show(*([workloads.pod_group(ask)] if ask.gang else []))
         self.show(*workloads.templates(ask), *workloads.gpus() * ask.gpu)
         self._want(ask, replicas)
-        return [self.create(ask) for _ in range(replicas)]
+        return [self.create(ask) for _ in range(1 if ask.ordered else replicas)]
 
     def _want(self, ask, replicas):
         self.replicas[ask] = replicas
         if ask.controller:
             self.show(workloads.controller(ask, replicas))
+        if ask.controller == "Deployment":
+            self.show(workloads.replica_set(ask, replicas))
 
     def scale(self, ask, replicas):
         """As a ReplicaSet, this deletes waiting pods first, and then the youngest."""
@@ -143,7 +154,9 @@ class Cluster(Autoscaled):
     def retire(self, ask):
         del self.replicas[ask]
         if ask.controller:
-            self.gone(ask.controller, ask.app, "default")
+            self.gone(ask.controller, ask.app, ask.namespace)
+        if ask.controller == "Deployment":
+            self.gone("ReplicaSet", ask.revision_name, ask.namespace)
         for pod in [pod for pod, own in self.asks_of.items() if own == ask]:
             self.delete(pod)
 
@@ -153,7 +166,11 @@ class Cluster(Autoscaled):
         name = f"{ask.app}-{self.made:03}"
         if ask.controller == "StatefulSet":
             name = next(free for n in itertools.count() if (free := f"{ask.app}-{n}") not in self.asks_of)
+        if name in self.ran:  # a StatefulSet uses a name again
+            self.ran[f"{name} (before {self.made})"] = self.ran.pop(name)
+        self.first_entry[name] = len(self.log)
         self.asks_of[name], self.born[name] = ask, (self.now, ask.priority)
+        self.namespaces |= dict.fromkeys((name, f"{name}-gpu", *ask.claims(name)), ask.namespace)
         pod = workloads.pod(name, ask, format_time(self.now), f"uid-{name}-{self.made}")
         self.show(*(workloads.claim_of(pod, template) for template in workloads.templates(ask)), pod)
         return name
@@ -164,20 +181,21 @@ class Cluster(Autoscaled):
         elif pod not in self.ends_at:
             self.ends_at[pod] = self.now + self.asks_of[pod].grace
             self.ready_at.pop(pod, None)
-            self.change(("default", pod), "metadata", deletionTimestamp=format_time(self.ends_at[pod]))
+            self.change(self.key(pod), "metadata", deletionTimestamp=format_time(self.ends_at[pod]))
 
     def end_pod(self, pod):
         self.ends_at.pop(pod, None)
         self.nominated.pop(pod, None)
         self.ready_at.pop(pod, None)
-        self.gone("Pod", pod, "default")
+        namespace = self.asks_of[pod].namespace
+        self.gone("Pod", pod, namespace)
         if self.asks_of[pod].gpu:
-            self.gone("ResourceClaim", f"{pod}-gpu", "default")
+            self.gone("ResourceClaim", f"{pod}-gpu", namespace)
         for claim, want in self.asks_of.pop(pod).claims(pod).items():
             status = self.status_of(claim)
             others = [user for user in status.get("reservedFor", ()) if user["name"] != pod]
             if not want.name:
-                self.gone("ResourceClaim", claim, "default")
+                self.gone("ResourceClaim", claim, namespace)
             elif others != status.get("reservedFor", []):
                 self.set_status(claim, **(status | {"reservedFor": others} if others else {}))
 
@@ -218,13 +236,22 @@ class Cluster(Autoscaled):
         raise Broken("nodes come to rest" if busy["add"] else "pods come to rest", self.log[before:])
 
     def replace_pods(self):
-        live = Counter(ask for pod, ask in self.asks_of.items() if pod not in self.ends_at)
-        live.update(
-            self.asks_of[pod] for pod in self.ends_at if self.asks_of[pod].controller == "StatefulSet"
-        )
         for ask, replicas in self.replicas.items():
-            for _ in range(replicas - live[ask] if ask.controller else 0):
+            for _ in range(self._due(ask, replicas) if ask.controller else 0):
                 self.create(ask)
+
+    def _due(self, ask, replicas):
+        """How many pods a controller creates now."""
+        pods = {pod: own for pod, own in self.asks_of.items() if own.app == ask.app}
+        if ask.ordered:
+            members = (f"{ask.app}-{ordinal}" for ordinal in range(replicas))
+            first = next((pod for pod in members if not self.is_available(pod)), None)
+            return int(first is not None and first not in pods)
+        if ask.controller == "StatefulSet":
+            return replicas - len(pods)
+        if ask.controller == "Deployment" and any(own != ask for own in pods.values()):
+            return 0
+        return replicas - sum(own == ask and pod not in self.ends_at for pod, own in pods.items())
 
     # The operator.
 
@@ -248,10 +275,7 @@ class Cluster(Autoscaled):
         decided = self.engine.work(self.now, self.new_uuid, iter((True, False)).__next__)
         placed = [one.decision for one in decided if isinstance(one.decision, Placed)]
         for decision in placed:
-            self.write(decision)
-            self.log.append(("allocate", decision.pod[1], decision.node))
-            if not self.scene().is_sound(decision.node):
-                raise Broken("devices are never overbooked or mixed", self.log[-1])
+            self.allocate(decision)
         bound = self.schedule()
         for name in (one.pod[1] for one in placed if not one.victims):
             if name in self.waiting() and not self.asks_of[name].gang:
@@ -261,6 +285,16 @@ class Cluster(Autoscaled):
             if "may evict again" in notice.message:
                 self._note_failure(evicting[notice.name])
         return orders or decided or bound or self.engine.extract(0) or self.engine.next_at() <= self.now
+
+    def allocate(self, decision):
+        before = self.scene() if self.tenancy.limit else None
+        self.write(decision)
+        self.log.append(("allocate", decision.pod[1], decision.node))
+        scene = self.scene()
+        if not scene.is_sound(decision.node):
+            raise Broken("devices are never overbooked or mixed", self.log[-1])
+        if not scene.keeps_limit(before, decision.pod[0]):
+            raise Broken("no device is locked beyond a lock limit", self.log[-1])
 
     def _note_plans(self):
         for plan in self.engine.plans():
@@ -294,7 +328,7 @@ class Cluster(Autoscaled):
         for pod in (victim.name for victim in order.victims):
             if not self.may_evict([pod]):
                 return None
-            self.mark_evicted(("default", pod))
+            self.mark_evicted(self.key(pod))
             self.log.append(("evict", pod, order.pod[1]))
             self.delete(pod)
         return None
@@ -304,12 +338,16 @@ class Cluster(Autoscaled):
         return all(self.allowed(ask) is None or count <= self.allowed(ask) for ask, count in asks.items())
 
     def is_ready(self, pod):
-        conditions = self.objects["Pod", "default", pod]["status"].get("conditions", ())
+        conditions = self.objects["Pod", *self.key(pod)]["status"].get("conditions", ())
         return any((one["type"], one["status"]) == ("Ready", "True") for one in conditions)
+
+    def is_available(self, pod):
+        ready = pod in self.ready_at and self.is_ready(pod)
+        return ready and self.ready_at[pod] + self.asks_of[pod].min_ready <= self.now
 
     def set_ready(self, pod, ready):
         self.ready_at[pod] = self.now if ready else float("inf")
-        self.change(("default", pod), "status", conditions=self._conditions(ready))
+        self.change(self.key(pod), "status", conditions=self._conditions(ready))
 
     def _conditions(self, ready):
         stamp = {"lastTransitionTime": format_time(self.now)}
@@ -322,9 +360,9 @@ class Cluster(Autoscaled):
         return max(0, ask.spare - self.replicas[ask] + sum(map(self.is_ready, pods)))
 
     def count_budgets(self):
-        known = self.named("PodDisruptionBudget", "default")
         for ask in self.replicas:
-            stored = known[ask.app]["status"]["disruptionsAllowed"] if ask.app in known else None
+            known = self.objects.get(("PodDisruptionBudget", ask.namespace, ask.app))
+            stored = known["status"]["disruptionsAllowed"] if known else None
             if self.allowed(ask) != stored:
                 self.show(workloads.budget(ask, self.allowed(ask)))
 
@@ -397,7 +435,7 @@ class Cluster(Autoscaled):
 
     def nominate(self, pod, node):
         self.nominated = {name: there for name, there in (self.nominated | {pod: node}).items() if there}
-        self.change(("default", pod), "status", nominatedNodeName=node)
+        self.change(self.key(pod), "status", nominatedNodeName=node)
 
     def _clear(self, pod):
         """Deallocate a claim that only this pod has reserved."""
@@ -410,10 +448,10 @@ class Cluster(Autoscaled):
                 return
 
     def put(self, pod, node):
-        ask, raw = self.asks_of[pod], self.objects["Pod", "default", pod]
+        ask, raw = self.asks_of[pod], self.objects["Pod", *self.key(pod)]
         entry = {"resource": "pods", "name": pod, "uid": raw["metadata"]["uid"]}
         if ask.gpu:
-            claim = self.objects["ResourceClaim", "default", f"{pod}-gpu"]
+            claim = self.objects["ResourceClaim", ask.namespace, f"{pod}-gpu"]
             status = allocated(claim, "gpu", pool="gpu", driver=workloads.GPU)["status"]
             status["allocation"].pop("nodeSelector", None)
             self.set_status(f"{pod}-gpu", **status | {"reservedFor": [entry]})

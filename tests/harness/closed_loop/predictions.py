@@ -60,7 +60,11 @@ def with_coming_pods(cluster, waiter):
 def of_evictions(cluster):
     """Each pod for which others were evicted has run, unless it was told that its place is taken. And no pod
     waits for long that a preemption could serve."""
-    rounds = {entry[-1]: entry[0] for entry in cluster.log if entry[0] in ("evict", "fail")}
+    rounds = {
+        entry[-1]: entry[0]
+        for index, entry in enumerate(cluster.log)
+        if entry[0] in ("evict", "fail") and index >= cluster.first_entry[entry[-1]]
+    }
     waiters = {pod for pod, last in rounds.items() if last == "evict"}
     require(not waiters & {*cluster.waiting()} - cluster.ran.keys(), "evictions serve their pod", waiters)
     servable = {pod for pod in cluster.waiting() if _could_preempt(cluster, pod)}
@@ -75,7 +79,7 @@ def of_evictions(cluster):
 def _could_preempt(cluster, waiter):
     ask, scene = cluster.asks_of[waiter], with_coming_pods(cluster, waiter)
     lower = {pod for pod in scene.where if scene.asks[pod].priority < ask.priority}
-    if ask.gang or not (lower and ask.preempts and ask.wants):
+    if ask.gang or not (lower and ask.preempts and ask.wants) or scene.headroom(ask.namespace) <= 0:
         return False
 
     def is_evictable(pod):
@@ -123,7 +127,7 @@ def of_commands(cluster):
     said = {pod["name"]: pod for pod in simulation.as_json()["pods"] if pod["name"] in pods}
     nodes = {name: pod["node"] for name, pod in said.items()}
     for name, pod in said.items():
-        explained = explanation.explanation(simulation, ("default", name))
+        explained = explanation.explanation(simulation, cluster.key(name))
         require(explained["node"] == pod["node"], "explain agrees with simulate", pod, explained)
     report = capacity.report(simulation, ())
     waiting = sum(entry["pods"] for driver in report["drivers"] for entry in driver["waiting"])

@@ -19,11 +19,14 @@ def could_repack(cluster, waiter):
     """Whether the holders of one device fit on other locks in any order, and then the waiter does."""
     scene = predictions.with_coming_pods(cluster, waiter)
     ask, closed = scene.asks[waiter], {d[1:] for plan in cluster.engine.plans() for d in plan.devices}
+    if scene.headroom(ask.namespace) <= 0:
+        return False
     for node, device in {(held.node, d) for held in scene.held.values() for d in held.devices} - closed:
         pods = sorted(scene.holders(node, [device]))
         asks = {scene.asks[pod] for pod in pods}
         simple = all(
             is_movable(one)
+            and scene.headroom(one.namespace) >= 0
             and not (one.crashes or one.spare == 0 or one.spreads)
             and len(one.wants) == one.wants[0].count == 1
             and one.wants[0].subnet not in {want.subnet for want in ask.wants}

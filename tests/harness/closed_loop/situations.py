@@ -2,9 +2,8 @@
 
 from harness.closed_loop import predictions
 from harness.closed_loop.watched import WatchedCluster
-from harness.closed_loop.workloads import Ask, Machine, Want
+from harness.closed_loop.workloads import ONE_DEVICE, Ask, Want
 
-ONE_DEVICE = Machine({"eth0": 0})
 WEB, WAITER = Ask("web", (Want("a"),)), Ask("waiter", (Want("w"),))
 ANCHOR = WEB._replace(app="anchor", zone="b", controller="")
 

@@ -10,7 +10,7 @@ from sharing_affinity.engine.workloads.objects import BY_UID, KINDS, Answers
 
 
 def is_movable(ask):
-    replaced = ask.controller in ("ReplicaSet", "StatefulSet")
+    replaced = ask.controller in ("Deployment", "ReplicaSet", "StatefulSet")
     return replaced and not (ask.gang or ask.stays or any(want.name for want in ask.wants))
 
 
@@ -24,7 +24,9 @@ class Reading:
 
     def show(self, *raws):
         unwatched = [raw for raw in raws if raw["kind"] in KINDS]
-        self.objects |= {(raw["kind"], "default", raw["metadata"]["name"]): raw for raw in unwatched}
+        self.objects |= {
+            (raw["kind"], raw["metadata"]["namespace"], raw["metadata"]["name"]): raw for raw in unwatched
+        }
         return super().show(*(raw for raw in raws if raw["kind"] not in KINDS))
 
     def restarted(self):
@@ -54,8 +56,8 @@ class Watched(Reading):
     """``moving`` has the workloads that lack a pod for the sake of a plan, with that plan and their nodes
     before. ``hits`` has the target of each input that may spoil a plan: a workload, or a node."""
 
-    def __init__(self, *args, **options):
-        super().__init__(*args, repack=True, clean_reserve=0.0, **options)
+    def __init__(self, *args, repack=True, **options):
+        super().__init__(*args, repack=repack, clean_reserve=0.0, **options)
         self.moving, self.hits, self.stakes = {}, [], {}
 
     def nodes_of(self, ask):
@@ -80,7 +82,7 @@ class Watched(Reading):
         super().retire(ask)
 
     def delete(self, pod):
-        conditions = self.objects["Pod", "default", pod]["status"].get("conditions", ())
+        conditions = self.objects["Pod", *self.key(pod)]["status"].get("conditions", ())
         if all(condition["type"] != "DisruptionTarget" for condition in conditions):
             self.hits += [self.asks_of[pod], self.node_of(pod)]
         super().delete(pod)

@@ -24,8 +24,16 @@ class Machine(NamedTuple):
     """Whether a DaemonSet runs a pod on each."""
 
 
+ONE_DEVICE = Machine({"eth0": 0})
 PLAIN = Machine({"eth0": 0, "eth1": 0})
 SPLIT = Machine({"half-0": 1, "half-1": 1, "whole": 2})
+
+
+class Tenancy(NamedTuple):
+    """The rules of the driver for namespaces: the lock limit of each (0: none), and ``shareWithin``."""
+
+    limit: int = 0
+    share_within: bool = False
 
 
 class Want(NamedTuple):
@@ -66,6 +74,18 @@ class Ask(NamedTuple):
     """Seconds from the bind of a pod until it is ready, and from then until it is available."""
     gpu: bool = False
     """Its pods also have a claim that kube-scheduler allocates."""
+    namespace: str = "default"
+    """Names of pods are unique across namespaces. Only ``default`` has volumes and shared claims."""
+    revision: int = 0
+    """Grows with each change of its pod template. A Deployment has the strategy Recreate."""
+    ordered: bool = False
+    """Its StatefulSet creates a pod only when all earlier ones are available."""
+
+    @property
+    def revision_name(self):
+        return (
+            f"{self.app}-r{self.revision}" if self.revision or self.controller == "Deployment" else self.app
+        )
 
     def claims(self, pod):
         return {want.name or f"{pod}-{index}": want for index, want in enumerate(self.wants)}
@@ -116,10 +136,12 @@ def draw_workload(random, app):
     return ask, replicas
 
 
-def setting():
+def setting(tenancy=None):
     """The objects that every history has."""
+    limit, share_within = tenancy or Tenancy()
+    rules = {"lockLimits": {"default": limit}} if limit else {}
     return [
-        o.affinity_driver(),
+        o.affinity_driver(**rules | ({"shareWithin": "Namespace"} if share_within else {})),
         o.fence_rule(added="2025-01-01T00:00:00Z"),
         v.volume("data", storage_class="", phase="Bound"),
         v.claim("data", "data", storage_class="", accessModes=["ReadWriteOncePod"]),
@@ -167,22 +189,27 @@ def templates(ask):
     claims = {index: claim("", want) for index, want in enumerate(ask.wants) if not want.name}
     claims |= {"gpu": o.claim("", requests=[o.request(device_class="gpu")])} if ask.gpu else {}
     for entry, raw in claims.items():
-        yield {**template("", raw["spec"]), "metadata": o.meta(f"{ask.app}-{entry}", "default")}
+        yield {**template("", raw["spec"]), "metadata": o.meta(f"{ask.revision_name}-{entry}", ask.namespace)}
 
 
 def claim_of(pod, template):
     name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
     entry = template["metadata"]["name"].rpartition("-")[2]
     owner = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
-    return {**o.claim(f"{name}-{entry}", uid=f"{uid}-{entry}", ownerReferences=[owner]), **template["spec"]}
+    metadata = {
+        "namespace": pod["metadata"]["namespace"],
+        "uid": f"{uid}-{entry}",
+        "ownerReferences": [owner],
+    }
+    return {**o.claim(f"{name}-{entry}", **metadata), **template["spec"]}
 
 
 def controller(ask, replicas):
     sample = {"metadata": {"labels": {"app": ask.app}}, "spec": pod("", ask, "", "")["spec"]}
-    return {
+    raw = {
         "apiVersion": "batch/v1" if ask.controller == "Job" else "apps/v1",
         "kind": ask.controller,
-        "metadata": o.meta(ask.app, "default", ask.app),
+        "metadata": o.meta(ask.app, ask.namespace, ask.app),
         "spec": {
             "parallelism" if ask.controller == "Job" else "replicas": replicas,
             "minReadySeconds": ask.min_ready,
@@ -190,14 +217,40 @@ def controller(ask, replicas):
             "template": sample,
         },
     }
+    if ask.controller == "Deployment":
+        raw["spec"]["strategy"] = {"type": "Recreate"}
+    elif ask.controller == "StatefulSet":
+        raw["spec"]["podManagementPolicy"] = "OrderedReady" if ask.ordered else "Parallel"
+        raw["status"] = {"updateRevision": ask.revision_name}
+    return raw
+
+
+def replica_set(ask, replicas):
+    """The ReplicaSet of one revision of a Deployment."""
+    raw, name = controller(ask._replace(controller="ReplicaSet"), replicas), ask.revision_name
+    raw["metadata"] = o.meta(name, ask.namespace, name, ownerReferences=[_owner("Deployment", ask.app)])
+    raw["spec"]["template"] = controller(ask, replicas)["spec"]["template"]
+    raw["spec"]["template"]["metadata"]["labels"] = _labels(ask)
+    return raw
+
+
+def _owner(kind, name):
+    return {"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": name, "controller": True}
+
+
+def _labels(ask):
+    revisions = {
+        "Deployment": {"pod-template-hash": f"r{ask.revision}"},
+        "StatefulSet": {"controller-revision-hash": ask.revision_name},
+    }
+    return {"app": ask.app, **revisions.get(ask.controller, {})}
 
 
 def pod(name, ask, created, uid):
     entries, statuses = [], []
     for index, shared in (*enumerate(want.name for want in ask.wants), *[("gpu", "")] * ask.gpu):
-        source = (
-            {"resourceClaimName": shared} if shared else {"resourceClaimTemplateName": f"{ask.app}-{index}"}
-        )
+        own = {"resourceClaimTemplateName": f"{ask.revision_name}-{index}"}
+        source = {"resourceClaimName": shared} if shared else own
         entries.append({"name": f"c{index}", **source})
         statuses += [] if shared else [{"name": f"c{index}", "resourceClaimName": f"{name}-{index}"}]
     spec = {
@@ -221,12 +274,13 @@ def pod(name, ask, created, uid):
     if ask.gang:
         spec["schedulingGroup"] = {"podGroupName": ask.app}
     status = {"phase": "Pending", "resourceClaimStatuses": statuses}
-    raw = o.pod(name, created=created, uid=uid, status=status, **spec)
-    raw["metadata"]["labels"] = {"app": ask.app}
+    raw = o.pod(name, namespace=ask.namespace, created=created, uid=uid, status=status, **spec)
+    raw["metadata"]["labels"] = _labels(ask)
     raw["metadata"]["annotations"] = {"karpenter.sh/do-not-disrupt": "true"} if ask.stays else {}
-    if ask.controller:
-        owner = {"apiVersion": "apps/v1", "kind": ask.controller, "name": ask.app, "uid": ask.app}
-        raw["metadata"]["ownerReferences"] = [{**owner, "controller": True}]
+    if ask.controller == "Deployment":
+        raw["metadata"]["ownerReferences"] = [_owner("ReplicaSet", ask.revision_name)]
+    elif ask.controller:
+        raw["metadata"]["ownerReferences"] = [_owner(ask.controller, ask.app)]
     return raw
 
 
@@ -234,7 +288,7 @@ def pod_group(ask):
     return {
         "apiVersion": "scheduling.k8s.io/v1beta1",
         "kind": "PodGroup",
-        "metadata": o.meta(ask.app, "default"),
+        "metadata": o.meta(ask.app, ask.namespace),
         "spec": {
             "schedulingPolicy": {"gang": {"minCount": ask.gang}},
             "disruptionMode": {"all" if ask.whole else "single": {}},
@@ -246,7 +300,7 @@ def budget(ask, allowed):
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
-        "metadata": o.meta(ask.app, "default"),
+        "metadata": o.meta(ask.app, ask.namespace),
         "spec": {
             "selector": _selector(ask.app),
             "maxUnavailable": ask.spare,

@@ -6,6 +6,7 @@ import pytest
 from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History
 from harness.closed_loop.repackings import Repackings
+from harness.closed_loop.restarts import Restarts
 
 
 def play(kind, seeds):
@@ -31,6 +32,10 @@ def test_some_repackings():
     assert play(Repackings, range(10, 15))["move"] >= 2
 
 
+def test_some_restarts():
+    assert play(Restarts, range(8))["back"] >= 6
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("start", range(0, 2000, 250))
 def test_2000_histories(start):
@@ -47,3 +52,11 @@ def test_1000_contests(start):
 @pytest.mark.parametrize("start", range(0, 1000, 250))
 def test_1000_repackings(start):
     assert play(Repackings, range(start, start + 250))["move"] >= 100
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("start", range(0, 1000, 250))
+def test_1000_restarts(start):
+    done = play(Restarts, range(start, start + 250))
+    assert done["back"] >= 200
+    assert done.keys() >= {"close", "evict", "move", "add", "standby", "process"}
