@@ -6,6 +6,7 @@ from harness.closed_loop import workloads
 from harness.closed_loop.comebacks import Comeback, Share
 from harness.closed_loop.troubles import Troubled
 from harness.closed_loop.watched import Watched
+from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import Applied, Engine, Gone
 from sharing_affinity.engine.workloads.objects import KINDS
 
@@ -37,7 +38,7 @@ class Restarting(Watched, _Journal):
 
     def __init__(self, *args, **options):
         super().__init__(*args, **options)
-        self.comebacks, self.left, self.is_down = {}, [], False
+        self.comebacks, self.left, self.deployed, self.is_down = {}, [], {}, False
 
     def fork(self, **attributes):
         return super().fork(comebacks={}, **attributes)
@@ -71,6 +72,14 @@ class Restarting(Watched, _Journal):
         self.show(*workloads.templates(new))
         self._want(new, self.replicas.pop(old))
 
+    def _want(self, ask, replicas):
+        """A new process reads the age and the generation of a workload."""
+        super()._want(ask, replicas)
+        if raw := self.objects.get((ask.controller, ask.namespace, ask.app)):
+            created = self.deployed.setdefault(ask.app, format_time(self.now))
+            metadata = {**raw["metadata"], "creationTimestamp": created, "generation": ask.revision + 1}
+            self.show({**raw, "metadata": metadata})
+
     def retire(self, ask):
         self.comebacks.pop(ask.app, None)
         super().retire(ask)
@@ -103,7 +112,9 @@ class Restarting(Watched, _Journal):
     def _follow(self):
         scene = self.scene() if self.comebacks else None
         for app, comeback in list(self.comebacks.items()):
-            if not comeback.missing(scene):
+            if not comeback.places:
+                self._excuse(app, "its pods ended before the operator started")
+            elif not comeback.missing(scene):
                 self.log.append(("back", self.comebacks.pop(app).ask.app))
             elif obstacle := comeback.obstacle(scene):
                 self._excuse(app, obstacle)
