@@ -83,10 +83,13 @@ class Autoscaled(Scaling):
         return {node for pod, node in self.ran.items() if not pod.startswith(workloads.AGENT.app)}
 
     def waste(self, node):
-        """A pod waits for no node if another has taken its volume or claim, or its gang lacks a pod."""
+        """A pod waits for no node if another has taken its volume or claim, or its gang lacks a pod. At its
+        lock limit, a pod needs the lock of another pod of the purchase, and that pod may have gone."""
         scene, alive = self.scene(), Counter(self.asks_of.values())
         taken = {self.asks_of[pod].volume for pod in scene.where} - {""}
         own = {pod: self.asks_of[pod] for pod in self.waiting() if pod in self.bought[node].pods}
+        if not self.bought[node].pods <= self.asks_of.keys():
+            own = {pod: ask for pod, ask in own.items() if scene.headroom(ask.namespace) > 0}
         in_use = {claim for pod in scene.where for claim in self.asks_of[pod].claims(pod)}
         own = {pod: ask for pod, ask in own.items() if in_use.isdisjoint(ask.claims(pod))}
         waiting = {pod: ask for pod, ask in own.items() if ask.volume not in taken and alive[ask] >= ask.gang}
