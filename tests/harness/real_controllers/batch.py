@@ -1,21 +1,22 @@
 """Plays histories side by side on one control plane, and reports what the judge has found."""
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 
-from harness.real_controllers.bounds import steps as with_bounds
+from harness import placeholders
 from harness.real_controllers.bounds.judge import refusals
-from harness.real_controllers.bounds.player import TeamsPlayer
 from harness.real_controllers.lanes import side_by_side
-from harness.real_controllers.moves import first_moves, moves_of
-from harness.real_controllers.operator import Operator
-from harness.real_controllers.player import Player, namespace_of
+from harness.real_controllers.moves import first_moves, moves_of, repacking
+from harness.real_controllers.operator import QUICK, Operator
+from harness.real_controllers.player import namespace_of
 from harness.real_controllers.record import node_of, runs
-from harness.real_controllers.steps import WITH_BOUNDS, draw
 from harness.real_controllers.timeline import timeline
+from harness.real_controllers.together.judge import breaches
+from harness.real_controllers.together.player import TogetherPlayer
+from harness.real_controllers.together.steps import draw
 
 
 @dataclass
@@ -24,6 +25,7 @@ class Outcome:
 
     moves: int = 0
     served: int = 0
+    evictions: int = 0
     inputs: Counter = field(default_factory=Counter)
     excuses: Counter = field(default_factory=Counter)
     bounds: Counter = field(default_factory=Counter)
@@ -34,37 +36,39 @@ class Outcome:
             f"inputs: {dict(self.inputs.most_common())}",
             f"histories that met a bound: {dict(self.bounds)}",
         ]
+        lines += [f"{self.evictions} evictions by priority"]
         lines += [f"{self.moves} moves, {self.served} waiters served, {self.excuses.total()} excuses"]
         return "\n".join(lines + [f"{number:5} {name}" for name, number in sorted(self.excuses.items())])
 
 
 def play(cluster, kubeconfig, seeds, at_once, verbose=False):
-    """Print each history that fails, or with ``verbose`` each one. Returns the `Outcome`."""
+    """Print each history that fails, or with ``verbose`` each one. Returns the `Outcome`.
+
+    An operator has one set of flags. So the histories are grouped by their flags, and the groups take turns.
+    """
     outcome = Outcome()
-    with Operator(kubeconfig) as operator:
-        report = partial(_report, outcome, verbose, operator.faults)
-        histories = (draw(seed) if seed < WITH_BOUNDS else with_bounds.draw(seed) for seed in seeds)
-        # Only 8 plans repack at a time, so the lanes begin apart.
-        asyncio.run(side_by_side(cluster, operator, histories, _player, report, at_once=at_once, apart=3))
-    outcome.faults += operator.faults
+    placeholders.allow(cluster)
+    by_flags = defaultdict(list)
+    for history in map(draw, seeds):
+        by_flags[history.features.flags].append(history)
+    for flags, histories in by_flags.items():
+        with Operator(kubeconfig, (*QUICK, *flags)) as operator:
+            report = partial(_report, outcome, verbose, operator.faults)
+            # Only 8 plans repack at a time, so the lanes begin apart.
+            lanes = {"at_once": min(at_once, len(histories)), "apart": 3}
+            asyncio.run(side_by_side(cluster, operator, histories, TogetherPlayer, report, **lanes))
+        outcome.faults += operator.faults
     return outcome
 
 
-def _kind_of_player(history):
-    return Player if history.seed < WITH_BOUNDS else TeamsPlayer
-
-
-def _player(history, *arguments):
-    return _kind_of_player(history)(history, *arguments)
-
-
 def _report(outcome, verbose, operator_faults, history, record):
-    moves, faults = [move for move in moves_of(record) if move.plan], []
+    moves, faults = repacking(moves_of(record)), []
+    outcome.evictions += len(moves_of(record)) - len(moves)
     outcome.moves += len(moves)
     outcome.served += sum(_has_served(record, move.plan) for move in first_moves(moves))
     outcome.inputs.update(one.action for one in record.inputs)
     outcome.bounds.update(refusals(record))
-    for promise, breach in _kind_of_player(history).breaches(record):
+    for promise, breach in breaches(record):
         line = f"seed {history.seed}: {promise}: {breach.text}"
         if breach.excuse:
             outcome.excuses[f"{promise}: {breach.excuse.name}"] += 1
@@ -74,7 +78,8 @@ def _report(outcome, verbose, operator_faults, history, record):
     outcome.faults += faults
     # An exception often names a pod, with its namespace in quotes.
     if faults or verbose or any(repr(namespace_of(history.seed)) in fault for fault in operator_faults):
-        print(f"=== seed {history.seed}: devices of {history.slots} slots", *faults, "steps:", sep="\n")
+        print(f"=== seed {history.seed}: devices of {history.slots} slots, {history.features}")
+        print(*faults, "steps:", sep="\n")
         for step in history.steps:
             print(f"  {'in a move' if step.in_move else f'after {step.pause} beats'}: {step}")
         print("beat version", *timeline(record), f"=== end of seed {history.seed}", sep="\n")

@@ -1,6 +1,7 @@
 """Counts beats, and tells the current resourceVersion. `record` says what a beat is."""
 
 import asyncio
+import time
 from itertools import count
 
 from harness.operator import MERGE
@@ -11,8 +12,10 @@ _BEAT = 0.25
 
 
 class Clock:
+    """The fields are those of `Record`, which all histories share."""
+
     def __init__(self, client, operator):
-        self.beats = []
+        self.beats, self.times, self.operator_starts = [], [], []
         self._client, self._operator, self._numbers = client, operator, count()
         self._beaten = asyncio.Condition()
 
@@ -21,6 +24,7 @@ class Clock:
         while True:
             await self._operator.answer()
             self.beats.append(await self.version())
+            self.times.append(time.monotonic())
             async with self._beaten:
                 self._beaten.notify_all()
             await asyncio.sleep(_BEAT)

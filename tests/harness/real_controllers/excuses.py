@@ -7,11 +7,12 @@ the request may have been on its way. A restart of the operator hits nothing, so
 from math import inf
 from typing import NamedTuple
 
+from harness.real_controllers.moves import moves_of
 from harness.real_controllers.record import Input, app_of, condition, ends, name_of, node_of, uid_of
 
 RACE = 10
 """Beats before an eviction in which the operator may not know of an input."""
-_HARMLESS = ("add_node", "start", "uncordon")
+_HARMLESS = ("add_node", "start", "uncordon", "node_group")
 _ONLY_STOP_PLANS = ("forbid", "resize", "pause", "scale_up")
 _HIT_SIBLINGS = ("drain", "fail", "finish", "preempt")
 
@@ -40,8 +41,8 @@ def for_replacement(record, move, until, displaced=False):
 
 def for_waiter(record, move):
     plan, pods = move.plan, record.before("Pod", move.version)
-    subnet = record.subnet(move.victim)
-    targets = {node_of(pod) for pod in pods if record.subnet(pod) == subnet} - {None, plan.node}
+    alike = [] if plan.by_priority else [p for p in pods if record.setting(p) == record.setting(move.victim)]
+    targets = set(map(node_of, alike)) - {None, plan.node}
     hits = {
         "the waiter's workload": {app_of(plan.waiter)},
         "the victim's workload": {app_of(pod) for pod in pods if uid_of(pod) in plan.victims},
@@ -51,7 +52,8 @@ def for_waiter(record, move):
     # A waiter that is bound can still be deleted before it runs.
     bound = record.first(plan.waiter, node_of) <= plan.ended
     until = record.first(plan.waiter, ends) if bound else plan.ended
-    return _find(record, move, max(until, move.version), hits, more=_neighbours(record, plan))
+    ignored = ("preempt",) if plan.by_priority else ()  # its victims need no replacement
+    return _find(record, move, max(until, move.version), hits, ignored, _neighbours(record, plan))
 
 
 def _find(record, move, until, hits, ignored=(), more=()):
@@ -70,6 +72,11 @@ def _find(record, move, until, hits, ignored=(), more=()):
 
 
 def _preemptions(record):
+    """Yield the ends of pods that gave way to a higher priority."""
+    for move in moves_of(record):
+        if move.plan and move.plan.by_priority:
+            text = f"the operator evicts {name_of(move.victim)} for {name_of(move.plan.waiter)}"
+            yield Input("preempt", text, move.version, move.version, {app_of(move.victim)})
     for life in record.lives("Pod").values():
         pod = life[-1].body
         if condition(pod, "DisruptionTarget").get("reason") == "PreemptionByScheduler":

@@ -5,7 +5,7 @@ from math import inf
 from typing import NamedTuple
 
 from harness.real_controllers import excuses, progress
-from harness.real_controllers.moves import first_moves, is_evicted, moves_of
+from harness.real_controllers.moves import first_moves, is_evicted, moves_of, repacking
 from harness.real_controllers.record import (
     app_of,
     condition,
@@ -15,6 +15,7 @@ from harness.real_controllers.record import (
     image_of,
     name_of,
     node_of,
+    overlap,
     owner_of,
     revision_of,
     runs,
@@ -60,7 +61,7 @@ def evictions_have_plans(record, _):
 
 
 def only_whole_workloads_move(record, moves):
-    for move in moves:
+    for move in repacking(moves):
         if flaw := _flaw(record, move, move.version):
             since = record.shifted(move.version, -excuses.RACE)
             recent = [one.version + 1 for one in record.changes("Pod") if since < one.version < move.version]
@@ -70,7 +71,7 @@ def only_whole_workloads_move(record, moves):
 
 
 def moved_replicas_run_again(record, moves):
-    for move in moves:
+    for move in repacking(moves):
         replacements = _replacements(record, move)
         bound = min((record.first(pod, node_of) for pod in replacements), default=inf)
         taken, taker = next(_takers(record, move), (inf, None))
@@ -96,7 +97,7 @@ def evictions_serve_a_pod(record, moves):
 
 
 def nothing_moves_for_room_that_is_coming(record, moves):
-    for move in first_moves(moves):
+    for move in first_moves(repacking(moves)):
         waiter = move.plan.waiter
         # From then on, the operator must have known.
         known = max(record.first(waiter) + 1, record.shifted(move.plan.began, -excuses.RACE))
@@ -106,10 +107,9 @@ def nothing_moves_for_room_that_is_coming(record, moves):
 
 
 def rollouts_finish_or_say_why(record, _):
-    for kind in ("Deployment", "StatefulSet", "DaemonSet"):
-        for workload in record.before(kind):
-            if progress.has_rolled(record, workload) and (flaw := _unexplained(record, workload)):
-                yield Breach(f"the rollout of {name_of(workload)} {flaw}", may_heal=True)
+    for workload in progress.services(record):
+        if progress.has_rolled(record, workload) and (flaw := _unexplained(record, workload)):
+            yield Breach(f"the rollout of {name_of(workload)} {flaw}", may_heal=True)
 
 
 PROMISES = (
@@ -178,11 +178,12 @@ def _replacements(record, move):
 
 
 def _takers(record, move):
-    """Yield the pods that lock the plan's devices to another subnet, each with its resourceVersion."""
-    subnet = record.subnet(move.victim)
+    """Yield the pods that lock the plan's devices to another setting, each with its resourceVersion."""
+    setting = record.setting(move.victim)
     for version, claim, _ in record.changes("ResourceClaim"):
-        locks = version > move.version and devices_of(claim) & move.plan.devices
-        if locks and subnet_of(claim) != subnet and (life := record.lives("Pod").get(owner_of(claim))):
+        locks = version > move.version and overlap(devices_of(claim), move.plan.devices)
+        life = locks and record.lives("Pod").get(owner_of(claim))
+        if life and record.setting(life[0].body) != setting:
             yield version, life[0].body
 
 
@@ -196,9 +197,9 @@ def _rolls_in_place(record, waiter, version):
     spare = rolling["maxUnavailable"]
     if isinstance(spare, str):
         spare = spec["replicas"] * int(spare.rstrip("%")) // 100
-    nodes, needs = record.open_nodes(version), (record.subnet(waiter), cpu_of(waiter))
+    nodes, needs = record.open_nodes(version), (record.setting(waiter), cpu_of(waiter))
     bound = list(filter(node_of, record.pods(app, version)))
-    alike = all(node_of(pod) in nodes and (record.subnet(pod), cpu_of(pod)) == needs for pod in bound)
+    alike = all(node_of(pod) in nodes and (record.setting(pod), cpu_of(pod)) == needs for pod in bound)
     stuck = image_of(waiter).startswith(BROKEN) or any(runs(p) and not condition(p, "Ready") for p in bound)
     old = any(revision_of(pod) != revision_of(waiter) for pod in bound)
     return spare > 0 and old and alike and not stuck and len(bound) >= spec["replicas"]

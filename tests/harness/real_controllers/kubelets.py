@@ -11,7 +11,11 @@ from harness.week.kubelets import Kubelets
 class SlowKubelets(Kubelets):
     def __init__(self, client):
         super().__init__(client)
-        self._failing = set()
+        self._failing, self._slow = set(), {}
+
+    def slow_down(self, pod, seconds):
+        """Let one pod take longer to end than the others of its workload."""
+        self._slow[uid_of(pod)] = seconds
 
     async def fail(self, pod):
         """Let the readiness probe of a pod fail from now on."""
@@ -23,7 +27,7 @@ class SlowKubelets(Kubelets):
         await self._report(pod, "Succeeded")
 
     async def _run(self, pod, node):
-        await asyncio.sleep(float(pod["metadata"]["annotations"][STARTS]))
+        await asyncio.sleep(_seconds(pod, STARTS))
         while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
             await asyncio.sleep(1)
         fails = image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
@@ -31,6 +35,11 @@ class SlowKubelets(Kubelets):
 
     async def _end(self, pod, node):
         if pod["status"]["phase"] != "Succeeded":
-            await asyncio.sleep(float(pod["metadata"]["annotations"][ENDS]))
+            await asyncio.sleep(self._slow.get(uid_of(pod)) or _seconds(pod, ENDS))
             await self.finish(pod)
         await super()._end(pod, node)
+
+
+def _seconds(pod, annotation):
+    """Return the time that an annotation gives. Placeholder pods have none."""
+    return float(pod["metadata"].get("annotations", {}).get(annotation, 0))

@@ -7,8 +7,9 @@ from harness.background import in_background
 from harness.real_controllers.clock import Clock
 from harness.real_controllers.kubelets import SlowKubelets
 from harness.real_controllers.player import NEIGHBOUR, namespace_of
-from harness.real_controllers.record import Record
+from harness.real_controllers.record import PLACEHOLDER, Record
 from harness.week.feed import follow
+from sharing_affinity.api.placeholders import GROUP_LABEL
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.login import Login
 
@@ -26,13 +27,16 @@ async def side_by_side(cluster, operator, histories, make_player, report, *, at_
                 body["metadata"].pop("managedFields", None)
                 if record := records.get(body["metadata"]["namespace"].removesuffix(NEIGHBOUR)):
                     record.see(kind, body, there)
+                elif record := records.get(body["metadata"].get("labels", {}).get(GROUP_LABEL)):
+                    record.see(PLACEHOLDER, body, there)
                 if kind == "Pod":
                     kubelets.see(body, there)
 
         async def lane(number):
             await clock.wait(1 + apart * number)
             for history in histories:
-                record = records[namespace_of(history.seed)] = Record(clock.beats)
+                record = Record(clock.beats, clock.times, clock.operator_starts)
+                records[namespace_of(history.seed)] = record
                 player = make_player(history, record, cluster, client, clock, kubelets, operator)
                 await player.play()
                 await player.until_decided()

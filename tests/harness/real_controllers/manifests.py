@@ -13,7 +13,7 @@ SIZE = {"Deployment": "replicas", "StatefulSet": "replicas", "Job": "parallelism
 def workload(name, app, namespace, image, claim_template):
     claims = {"nic": claim_template} | ({GPU: GPU} if app.gpu else {})
     pod = {
-        "terminationGracePeriodSeconds": 10,
+        "terminationGracePeriodSeconds": app.grace,
         "priorityClassName": f"p{app.priority}",
         "nodeSelector": {HISTORY: namespace},
         "containers": [{"name": "main", "image": image, "resources": {"requests": {"cpu": app.cpu}}}],
@@ -28,6 +28,14 @@ def workload(name, app, namespace, image, claim_template):
     if app.kind == "Job":
         made["spec"] |= {"completions": 1000, "backoffLimit": 1000}
     return made
+
+
+def claim_spec(site, subnet, part):
+    spec = site.claim_spec(subnet)
+    if part:
+        expression = f'device.attributes["{site.driver}"].part == "{part}"'
+        spec["devices"]["requests"][0]["exactly"]["selectors"] = [{"cel": {"expression": expression}}]
+    return spec
 
 
 def budget(name, unavailable):

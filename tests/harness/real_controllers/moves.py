@@ -2,21 +2,27 @@
 
 import json
 from dataclasses import dataclass, field
+from itertools import pairwise
 from math import inf
 
 from harness.real_controllers.record import condition, ends, node_of, uid_of
 
 PLAN = "sharingaffinity.dev/Preemption"
+EVICTING = "EvictingHolders"
 
 
 @dataclass(eq=False)
 class Plan:
-    """A stored plan with victims. ``began`` and ``ended`` are resourceVersions."""
+    """A stored plan with victims. ``began`` and ``ended`` are resourceVersions.
+
+    ``by_priority``: the plan evicts holders of lower priority. Otherwise it repacks.
+    """
 
     waiter: dict
     since: str
     node: str
     devices: set
+    by_priority: bool
     began: int
     ended: float = inf
     victims: set = field(default_factory=set)
@@ -37,14 +43,23 @@ def plans_of(record):
             stored = there and not ends(pod) and not node_of(pod) and condition(pod, PLAN)
             content, identity = json.loads(stored["message"]) if stored else {}, None
             if content.get("victims"):
-                identity = stored["lastTransitionTime"], content["node"], set(map(tuple, content["devices"]))
-            if plan and identity != (plan.since, plan.node, plan.devices):
+                devices, by_priority = set(map(tuple, content["devices"])), stored.get("reason") == EVICTING
+                identity = stored["lastTransitionTime"], content["node"], devices, by_priority
+            if plan and identity != (plan.since, plan.node, plan.devices, plan.by_priority):
                 plan.ended, plan = version, None
             if identity:
                 if not plan:
                     found.append(plan := Plan(pod, *identity, version))
                 plan.victims.update(content["victims"])
     return sorted(found, key=lambda one: one.began)
+
+
+def closings_of(record):
+    """Yield the resourceVersion, the pod and the node each time that a pod is seen with a stored plan."""
+    for life in record.lives("Pod").values():
+        for before, (version, pod, _) in pairwise(life):
+            if stored := condition(pod, PLAN) or condition(before.body, PLAN):
+                yield version, pod, json.loads(stored["message"])["node"]
 
 
 def is_evicted(pod):
@@ -65,3 +80,8 @@ def moves_of(record):
 def first_moves(moves):
     """Return the first move of each plan."""
     return list({move.plan: move for move in reversed(moves)}.values())
+
+
+def repacking(moves):
+    """Return the moves whose victims are promised a replacement."""
+    return [move for move in moves if move.plan and not move.plan.by_priority]

@@ -1,6 +1,7 @@
 """Keeps one operator running for all histories, as its Deployment would, and collects its faults."""
 
 import asyncio
+from contextlib import asynccontextmanager
 
 from harness.operator import Process, eventually
 from harness.real_controllers.judge import complaints_about_log
@@ -11,17 +12,18 @@ SHIPPED = (
     "--no-leader-elect",
 )  # fmt: skip
 """Flags that leave placement as it is shipped."""
-FLAGS = (
-    *SHIPPED, "--repack=true",
+QUICK = (
+    *SHIPPED,
     # Replicas spread over all devices, and one namespace can have several plans.
     "--clean-reserve=0", "--spread-devices=0", "--closed-share=1",
     "--cool-down=2", "--exclusion=2",
     "--close-after=3", "--reopen-after=20", "--eviction-deadline=15",
 )  # fmt: skip
+"""Flags with which plans begin and end within a history."""
 
 
 class Operator:
-    def __init__(self, kubeconfig, flags=FLAGS):
+    def __init__(self, kubeconfig, flags):
         self.faults = []
         self._kubeconfig, self._flags, self._lock = kubeconfig, flags, asyncio.Lock()
 
@@ -32,9 +34,12 @@ class Operator:
     def __exit__(self, *_):
         self._end(kill=False)
 
-    async def restart(self, kill=False):
+    @asynccontextmanager
+    async def stopped(self, kill=False):
+        """End the operator, and start a new one afterwards."""
         async with self._lock:
             await asyncio.to_thread(self._end, kill)
+            yield
             await asyncio.to_thread(self._start)
 
     async def answer(self):
@@ -43,7 +48,8 @@ class Operator:
             await asyncio.to_thread(self._process.get, "/healthz")
             exited = self._has_exited()
         if exited:
-            await self.restart()
+            async with self.stopped():
+                pass
 
     def _has_exited(self):
         return self._process.process.poll() is not None

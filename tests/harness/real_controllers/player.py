@@ -38,7 +38,7 @@ NEIGHBOUR = "-neighbour"
 """Ends the name of a second namespace of a history."""
 PATIENCE = 400
 """Beats after the last step or move in which a pod may still start. They outlast all deadlines of a plan."""
-_LINGER = 60
+LINGER = 60
 """Beats that a step waits at most for its moment. No promise depends on that."""
 
 
@@ -130,7 +130,7 @@ class Player:
             return
         hit = {app_of(self._record.lives("Pod")[uid][0].body) for uid in self._record.drained - drained}
         hit |= {step.target} & self._revisions.keys()
-        if step.action in ("limit", "accept"):
+        if step.action in ("limit", "limit_to_use", "accept"):
             hit = {app_of(pod) for pod in self._record.before("Pod")}
         nodes = {node for name, node in self._nodes.items() if name == step.target}
         self._record.inputs.append(
@@ -143,12 +143,12 @@ class Player:
         def ready():
             return sum(bool(condition(pod, "Ready")) for pod in self._pods(name)) >= self._apps[name].replicas
 
-        await self._clock.wait(_LINGER, ready)
+        await self._clock.wait(LINGER, ready)
         await asyncio.sleep(self._apps[name].spec.get("minReadySeconds", 0))
         return SKIPPED
 
     async def rest(self):
-        await self._clock.wait(_LINGER, lambda: all(plan.ended < inf for plan in plans_of(self._record)))
+        await self._clock.wait(LINGER, lambda: all(plan.ended < inf for plan in plans_of(self._record)))
         return SKIPPED
 
     # --- nodes and the operator ---
@@ -160,11 +160,14 @@ class Player:
             self._gpus.publish(
                 node, [f"gpu{n}" for n in range(slots)], slots=1, fenced=False, extractors=None
             )
-            self._nics.publish(node, ["eth1"], slots=slots)
+            self._publish(node)
             return node
 
         self._nodes[name] = await asyncio.to_thread(add)
         await self.uncordon(name)
+
+    def _publish(self, node):
+        self._nics.publish(node, ["eth1"], slots=self._history.slots)
 
     async def cordon(self, name, unschedulable=True):
         body = {"spec": {"unschedulable": unschedulable}}
@@ -186,8 +189,11 @@ class Player:
                 if error.status not in (404, 409, 429):
                     raise
 
-    async def restart(self, how):
-        await self._operator.restart(kill=how == "kill")
+    async def restart(self, how, seconds=0):
+        async with self._operator.stopped(kill=how == "kill"):
+            await asyncio.sleep(seconds)
+            began = await self._clock.version()
+        self._clock.operator_starts.append((began, await self._clock.version()))
 
     async def _bound(self, **spec):
         if not self._record.lives("SharingAffinityDriver"):
@@ -198,7 +204,8 @@ class Player:
     # --- workloads ---
 
     async def start(self, name, app):
-        self._apps[name], self._revisions[name] = app, [("v0", await self._new_template(name, app.subnet))]
+        self._apps[name] = app
+        self._revisions[name] = [("v0", await self._new_template(name, app.subnet))]
         if app.budget:
             await self._send("POST", self._budgets, manifests.budget(name, 1))
         self._record.see(app.kind, await self._send("POST", self._collection(name), self._manifest(name)))
@@ -245,9 +252,7 @@ class Player:
 
     async def recreate(self, name, subnet):
         await self.prune(name)
-        await self._send(
-            "POST", self._templates, apps.template(self._template(name), self._nics.claim_spec(subnet))
-        )
+        await self._create_template(name, self._template(name), subnet)
 
     async def forbid(self, name):
         """Let the budget allow no eviction."""
@@ -299,8 +304,12 @@ class Player:
 
     async def _new_template(self, name, subnet):
         template = f"{name}-t{next(self._numbers)}"
-        await self._send("POST", self._templates, apps.template(template, self._nics.claim_spec(subnet)))
+        await self._create_template(name, template, subnet)
         return template
+
+    async def _create_template(self, name, template, subnet):
+        spec = manifests.claim_spec(self._nics, subnet, self._apps[name].part)
+        await self._send("POST", self._templates, apps.template(template, spec))
 
     async def _roll(self, name, image, template):
         if self._apps[name].kind == "Job":

@@ -42,6 +42,11 @@ def strategy_field(workload):
     return "strategy" if workload["kind"] == "Deployment" else "updateStrategy"
 
 
+def services(record):
+    """Return the workloads that replace their pods."""
+    return [one for kind in ("Deployment", "StatefulSet", "DaemonSet") for one in record.before(kind)]
+
+
 def size_of(record, workload, version=inf):
     if workload["kind"] == "DaemonSet":
         return len(record.before("Node", version))
@@ -98,19 +103,19 @@ def is_held_by_its_owner(record, workload):
 def old_pods_are_in_the_way(record, pod, workload):
     """Tell whether a pending pod would surely fit a node without the old pods of its workload.
 
-    A node has one device. Pods that have the same subnet and little CPU may stay there.
+    A node has one card. Pods that have the same setting and little CPU may stay there.
     """
     old = old_pods(record, name_of(workload))
     others = [one for one in record.before("Pod") if node_of(one) and one not in old]
     taken = {
         node_of(one)
         for one in others
-        if (record.subnet(one), cpu_of(one) == LARGE) != (record.subnet(pod), False)
+        if (record.setting(one), cpu_of(one) == LARGE) != (record.setting(pod), False)
     }
-    return bool({node_of(one) for one in old} & _allowed_nodes(record, pod) - taken)
+    return bool({node_of(one) for one in old} & allowed_nodes(record, pod) - taken)
 
 
-def _allowed_nodes(record, pod):
+def allowed_nodes(record, pod):
     if affinity := pod["spec"].get("affinity"):  # of a DaemonSet, which tolerates cordons
         (term,) = affinity["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][
             "nodeSelectorTerms"

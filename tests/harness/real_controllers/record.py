@@ -10,7 +10,12 @@ from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
+from harness.real_controllers.features import Features
+from harness.real_controllers.steps import HALF
+
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "Job")
+PLACEHOLDER = "Placeholder"
+"""The kind under which the pods of a node group are recorded."""
 
 
 class Change(NamedTuple):
@@ -34,16 +39,21 @@ class Input:
 class Record:
     """``beats`` has the resourceVersion of each beat. ``drained``: the pods that a drain has evicted.
 
-    ``trials`` has the changes that `rollouts.judge` looks at.
+    ``times`` has the second of each beat, and ``operator_starts`` the resourceVersions before and after each
+    start of a new operator. ``trials`` has the changes that `rollouts.judge` looks at.
     """
 
-    def __init__(self, beats):
+    def __init__(self, beats, times=(), operator_starts=()):
         self.beats, self.inputs, self.drained, self.trials = beats, [], set(), []
+        self.times, self.operator_starts, self.features, self.slots = times, operator_starts, Features(), 0
         self._lives = defaultdict(lambda: defaultdict(list))
+        self._claims = {}
 
     def see(self, kind, body, there=True):
         change = Change(int(body["metadata"]["resourceVersion"]), body, there)
         insort(self._lives[kind][uid_of(body)], change, key=lambda one: one.version)
+        if kind == "ResourceClaim" and subnet_of(body):
+            self._claims.setdefault(owner_of(body), body)
 
     def lives(self, kind):
         """Return the changes of each object, by UID."""
@@ -75,14 +85,32 @@ class Record:
         """Return the resourceVersion at which a pod first passed a test, or infinity."""
         return next((one.version for one in self.lives("Pod")[uid_of(pod)] if test(one.body)), inf)
 
+    def gone(self, pod):
+        """Return the resourceVersion at which a pod was removed, or infinity."""
+        last = self.lives("Pod")[uid_of(pod)][-1]
+        return inf if last.there else last.version
+
     def subnet(self, pod):
-        claims = (life[0].body for life in self.lives("ResourceClaim").values())
-        return next(filter(None, (subnet_of(one) for one in claims if owner_of(one) == uid_of(pod))), None)
+        claim = self._claims.get(uid_of(pod))
+        return claim and subnet_of(claim)
+
+    def setting(self, pod):
+        """Return a value that is equal for pods that can share a device."""
+        if not (claim := self._claims.get(uid_of(pod))):
+            return None
+        selectors = [one["exactly"].get("selectors") for one in claim["spec"]["devices"].get("requests", ())]
+        return subnet_of(claim), self.features.share_within and namespace_of(claim), str(selectors)
 
     def shifted(self, version, beats):
         """Return the resourceVersion some beats later, or earlier."""
         index = bisect_left(self.beats, version) + beats
         return 0 if index < 0 else self.beats[index] if index < len(self.beats) else inf
+
+    def seconds_after(self, version, seconds):
+        """Return a resourceVersion that came at most some seconds later, or infinity until then."""
+        before = bisect_left(self.beats, version) - 1
+        index = bisect_left(self.times, self.times[max(before, 0)] + seconds)
+        return max(version, self.beats[index - 1]) if index < len(self.times) else inf
 
 
 def uid_of(body):
@@ -91,6 +119,10 @@ def uid_of(body):
 
 def name_of(body):
     return body["metadata"]["name"]
+
+
+def namespace_of(body):
+    return body["metadata"].get("namespace")
 
 
 def owner_of(body):
@@ -103,6 +135,14 @@ def app_of(pod):
 
 def node_of(pod):
     return pod["spec"].get("nodeName")
+
+
+def priority_of(pod):
+    return pod["spec"]["priority"]
+
+
+def is_ask_pod(placeholder):
+    return placeholder["metadata"]["labels"]["sharingaffinity.dev/placeholder"] == "ask"
 
 
 def image_of(pod):
@@ -141,3 +181,12 @@ def devices_of(claim):
     allocation = claim.get("status", {}).get("allocation")
     results = allocation["devices"]["results"] if allocation else ()
     return {(one["driver"], one["pool"], one["device"]) for one in results}
+
+
+def overlap(devices, others):
+    """Tell whether two sets have a device in common, or a whole card and one of its halves."""
+    return any(
+        one == other or (one[:2] == other[:2] and one[2].startswith(HALF) != other[2].startswith(HALF))
+        for one in devices
+        for other in others
+    )

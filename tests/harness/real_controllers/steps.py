@@ -7,10 +7,14 @@ So all devices are locked, and some can be emptied. Rounds of changes follow, wh
 import random
 from dataclasses import dataclass, field
 
+from harness.real_controllers.features import Features
+
 WITH_BOUNDS = 1000
 """The first seed whose driver gets lock limits or accepted values."""
 SMALL, LARGE = "100m", "5"
 NODE_CPU = "8"
+WHOLE, HALF = "whole", "half"
+"""The parts of a card with shared counters. The name of a half begins with that word."""
 BROKEN = "broken"
 """Pods whose image begins with this word never become ready."""
 BY_DEVICE = "sharingaffinity.dev/delete-by-device"
@@ -32,6 +36,8 @@ class App:
     """Seconds that a pod takes to start and to end."""
     spec: dict = field(default_factory=dict)
     by_device: bool = False
+    grace: int = 10
+    part: str = ""
 
 
 @dataclass(frozen=True)
@@ -55,6 +61,7 @@ class History:
     seed: int
     slots: int
     steps: tuple
+    features: Features = field(default_factory=Features)
 
 
 _MOVABLE = {"Deployment": 1, "StatefulSet": 1}

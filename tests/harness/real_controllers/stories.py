@@ -47,8 +47,8 @@ class Story:
         self.show("Pod", self.pods[name])
         self.allocate(name, None)
 
-    def allocate(self, name, node):
-        results = [{"driver": "nic", "pool": node, "device": "eth1"}]
+    def allocate(self, name, node, device="eth1"):
+        results = [{"driver": "nic", "pool": node, "device": device}]
         claim = {
             "metadata": {"name": name, "ownerReferences": [{"uid": name}]},
             "spec": {"devices": {"config": [{"opaque": {"parameters": {"subnet": self.subnets[name]}}}]}},
@@ -63,8 +63,8 @@ class Story:
         ]
         self.show("Pod", self.pods[name])
 
-    def run(self, name, node):
-        self.allocate(name, node)
+    def run(self, name, node, device="eth1"):
+        self.allocate(name, node, device)
         self.pods[name]["spec"]["nodeName"], self.pods[name]["status"]["phase"] = node, "Running"
         self.condition(name, "Ready")
 

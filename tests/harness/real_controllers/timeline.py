@@ -20,6 +20,9 @@ def timeline(record):
         entries += _of_pod(record, life)
     entries += _events(record)
     entries.sort()
+    starts = [one for one in record.operator_starts if entries and entries[0][0] < one[0] < entries[-1][0]]
+    entries += [(began, "a new operator starts") for began, _ in starts]
+    entries.sort()
     first = bisect_left(record.beats, entries[0][0]) if entries else 0
     return [f"{bisect_left(record.beats, at) - first:4} {at:7} {text}" for at, text in entries]
 

@@ -1,14 +1,16 @@
-"""Repacking harms no workload in seeded histories with the real controllers and kube-scheduler.
+"""The features keep their promises together, in seeded histories with Kubernetes' own controllers.
 
 `HISTORY_SEEDS=7,20-29` plays these seeds in the short test, and prints all their timelines (pytest -s). From
-seed 1000 on, two teams share the devices under lock limits and accepted values.
+seed 1000 on, an administrator also changes lock limits and accepted values.
 """
 
 import os
+from itertools import count, islice
 
 import pytest
 from harness.priorities import cluster_with_priorities
 from harness.real_controllers.batch import play
+from harness.real_controllers.features import Features, features_of
 from harness.real_controllers.steps import WITH_BOUNDS, seeds_in
 
 pytestmark = pytest.mark.integration
@@ -21,9 +23,9 @@ def test_some_histories():
     else:
         # Timing decides what a batch covers. If that is too little, play another. A fault fails at once.
         served, bounds = 0, set()
-        for batch in range(3):
-            seeds = [WITH_BOUNDS + 6 * batch + n for n in range(6)] + [17 * batch + n for n in range(17)]
-            outcome = judged(seeds, at_once=23)
+        plain, bounded = with_all_flags(0), with_all_flags(WITH_BOUNDS)
+        for _ in range(3):
+            outcome = judged([*islice(bounded, 6), *islice(plain, 17)], at_once=23)
             served, bounds = served + outcome.served, bounds | outcome.bounds.keys()
             if served >= 2 and len(bounds) == 2:
                 return
@@ -32,12 +34,17 @@ def test_some_histories():
 
 @pytest.mark.long
 def test_300_histories():
-    assert judged(range(300), at_once=30).served >= 50
+    assert judged(range(300), at_once=40).served >= 50
 
 
 @pytest.mark.long
 def test_60_histories_with_bounds():
     assert len(judged(range(WITH_BOUNDS, WITH_BOUNDS + 60), at_once=30).bounds) == 2
+
+
+def with_all_flags(first):
+    """Yield the seeds that close, evict and repack. One operator can play them side by side."""
+    return (seed for seed in count(first) if features_of(seed).flags == Features("evict", repack=True).flags)
 
 
 def judged(seeds, **options):

@@ -15,6 +15,7 @@ from harness.real_controllers.record import (
     devices_of,
     ends,
     name_of,
+    namespace_of,
     node_of,
     owner_of,
     runs,
@@ -50,28 +51,28 @@ def no_lock_beyond_the_limit(record):
         (version, claim) for version, claim in _allocations(record) if _sets_lock(record, version, claim)
     ]
     for version, claim in locks:
-        namespace, since = _namespace(claim), record.shifted(version, -RACE)
+        namespace, since = namespace_of(claim), record.shifted(version, -RACE)
         # Of two locks, each decision knew the other or was known to it. A join may have overtaken this write.
         recent = {uid_of(one) for at, one in locks if since < at < version}
         held = _held_throughout(record, namespace, version).union(
             *(devices_of(one) for one in _holders(record, namespace, version) if uid_of(one) in recent)
         )
-        if len(held) >= max(_limit(spec, namespace) for spec in _specs(record, version)):
+        if len(held) >= max(limit_of(spec, namespace) for spec in _specs(record, version)):
             yield Breach(f"at {version}, {name_of(claim)} set a lock beside {len(held)} devices")
 
 
 def only_accepted_values_get_devices(record):
     for version, claim in _allocations(record):
-        if not any(_accepts(spec, subnet_of(claim)) for spec in _specs(record, version)):
+        if not any(accepts(spec, subnet_of(claim)) for spec in _specs(record, version)):
             yield Breach(f"at {version}, {name_of(claim)} got a device for {subnet_of(claim)}")
 
 
 def no_plan_beyond_the_bounds(record):
     for plan in plans_of(record):
-        namespace, subnet = _namespace(plan.waiter), record.subnet(plan.waiter)
+        namespace, subnet = namespace_of(plan.waiter), record.subnet(plan.waiter)
         held = len(_held_throughout(record, namespace, plan.began))
         if not any(
-            _accepts(one, subnet) and held < _limit(one, namespace) for one in _specs(record, plan.began)
+            accepts(one, subnet) and held < limit_of(one, namespace) for one in _specs(record, plan.began)
         ):
             yield Breach(f"at {plan.began}, {name_of(plan.waiter)} got a plan beside {held} devices")
 
@@ -86,15 +87,15 @@ def running_pods_keep_their_devices(record):
 
 
 def waiters_are_told_the_truth(record):
-    spec, pods = _spec(record, inf), record.before("Pod")
+    spec, pods = spec_at(record, inf), record.before("Pod")
     has_empty_node = bool(record.open_nodes() - set(map(node_of, pods)))
     for pod in pods:
         if node_of(pod) or ends(pod) or not (subnet := record.subnet(pod)):
             continue
-        message, namespace = progress.refusal_of(pod), _namespace(pod)
-        has_headroom = len(_held(record, namespace, inf)) < _limit(spec, namespace)
+        message, namespace = progress.refusal_of(pod), namespace_of(pod)
+        has_headroom = len(held_by(record, namespace, inf)) < limit_of(spec, namespace)
         could_lock = has_headroom and has_empty_node and "affinity" not in pod["spec"]
-        if (NOT_ACCEPTED in message) == _accepts(spec, subnet) or (AT_LIMIT in message and could_lock):
+        if (NOT_ACCEPTED in message) == accepts(spec, subnet) or (AT_LIMIT in message and could_lock):
             yield Breach(f"{name_of(pod)} with {subnet} waits under {spec}: {message}", may_heal=True)
 
 
@@ -107,30 +108,26 @@ PROMISES = (
 )
 
 
-def _namespace(body):
-    return body["metadata"].get("namespace")
-
-
 def _moments(record, kind, version):
     """Return a resourceVersion for each state of a kind in the last beats."""
     since = record.shifted(version, -RACE)
     return [since, *(one.version + 1 for one in record.changes(kind) if since <= one.version < version)]
 
 
-def _spec(record, version):
+def spec_at(record, version=inf):
     return next((driver["spec"] for driver in record.before(DRIVER, version)), {})
 
 
 def _specs(record, version):
-    return [_spec(record, moment) for moment in _moments(record, DRIVER, version)]
+    return [spec_at(record, moment) for moment in _moments(record, DRIVER, version)]
 
 
-def _limit(spec, namespace):
+def limit_of(spec, namespace):
     limits = spec.get("lockLimits", {})
     return limits.get("namespaces", {}).get(namespace, limits.get("default", inf))
 
 
-def _accepts(spec, subnet):
+def accepts(spec, subnet):
     return subnet in spec.get("acceptedValues", {}).get("subnet", [subnet])
 
 
@@ -142,16 +139,18 @@ def _allocations(record):
 
 
 def _holders(record, namespace, version):
-    return [c for c in record.before("ResourceClaim", version) if subnet_of(c) and _namespace(c) == namespace]
+    return [
+        c for c in record.before("ResourceClaim", version) if subnet_of(c) and namespace_of(c) == namespace
+    ]
 
 
-def _held(record, namespace, version):
+def held_by(record, namespace, version=inf):
     return set().union(*map(devices_of, _holders(record, namespace, version)))
 
 
 def _held_throughout(record, namespace, version):
     return set.intersection(
-        *(_held(record, namespace, at) for at in _moments(record, "ResourceClaim", version))
+        *(held_by(record, namespace, at) for at in _moments(record, "ResourceClaim", version))
     )
 
 
@@ -161,6 +160,6 @@ def _sets_lock(record, version, claim):
     near = record.before("ResourceClaim", since) + [
         other
         for at, other, _ in record.changes("ResourceClaim")
-        if since <= at < (version if _namespace(other) == _namespace(claim) else until)
+        if since <= at < (version if namespace_of(other) == namespace_of(claim) else until)
     ]
     return not any(devices_of(one) & devices_of(claim) and subnet_of(one) == subnet_of(claim) for one in near)

@@ -1,4 +1,4 @@
-"""Plays a history with two teams. Workloads with odd numbers belong to the second one."""
+"""Plays a history with two teams. Rivals, and workloads with odd numbers, belong to the second one."""
 
 import copy
 
@@ -27,7 +27,8 @@ class TeamsPlayer(Player):
         await super().clear()
 
     async def _do(self, step):
-        is_theirs = step.target.startswith(("app", "more")) and int(step.target[-1]) % 2
+        is_odd = step.target.startswith(("app", "more")) and int(step.target[-1]) % 2
+        is_theirs = is_odd or step.target.startswith("rival")
         if not is_theirs:
             await super()._do(step)
         if is_theirs or step.action == "drain":
