@@ -38,13 +38,16 @@ class _Drawing:
             group = Step("node_group", value=self.random.choice((1, 2)))
             later.insert(self.random.randint(0, len(later)), group)
         every = (
-            *(self.with_part(step, WHOLE) for step in (*first, *self.base.steps[:built])),
-            *(self.with_part(step, self.random.choice((WHOLE, HALF))) for step in later),
+            *(self.adapted(step, WHOLE) for step in (*first, *self.base.steps[:built])),
+            *(self.adapted(step, self.random.choice((WHOLE, HALF))) for step in later),
             *self.restarts(),
         )
         return replace(self.base, steps=every, features=self.features)
 
-    def with_part(self, step: Step, part: str) -> Step:
+    def adapted(self, step: Step, part: str) -> Step:
+        """Give a workload its part of a card. Add the subnets of the last round to accepted values."""
+        if step.action == "accept":
+            return replace(step, value=(*step.value, *"rstuxyz"))
         if step.action == "start" and self.features.counters:
             return replace(step, value=replace(step.value, part=part))
         return step
