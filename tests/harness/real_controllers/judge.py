@@ -26,6 +26,8 @@ from harness.real_controllers.steps import BROKEN
 
 STAYS_PENDING = 40
 """Beats after the loss of its old device in which a replacement may still be bound elsewhere."""
+EVICTIONS_END = 800
+"""Beats after the last input in which the operator may still evict."""
 
 
 class Breach(NamedTuple):
@@ -58,6 +60,12 @@ def evictions_have_plans(record, _):
     for move in moves_of(record):
         if not move.plan:
             yield Breach(f"no plan names {_victim(move)}")
+
+
+def evictions_come_to_an_end(record, moves):
+    last_input = max((one.ended for one in record.inputs), default=0)
+    for move in [one for one in moves if one.version > record.shifted(last_input, EVICTIONS_END)][:1]:
+        yield Breach(f"{_victim(move)} had to go long after the last input")
 
 
 def only_whole_workloads_move(record, moves):
@@ -115,6 +123,7 @@ def rollouts_finish_or_say_why(record, _):
 PROMISES = (
     keys_never_mix,
     evictions_have_plans,
+    evictions_come_to_an_end,
     only_whole_workloads_move,
     moved_replicas_run_again,
     evictions_serve_a_pod,

@@ -15,7 +15,7 @@ from harness import apps
 from harness.adopted import DRIVERS
 from harness.operator import MERGE, Site
 from harness.real_controllers import manifests
-from harness.real_controllers.judge import breaches
+from harness.real_controllers.judge import EVICTIONS_END, breaches
 from harness.real_controllers.moves import moves_of, plans_of
 from harness.real_controllers.record import (
     Input,
@@ -71,9 +71,12 @@ class Player:
     async def until_decided(self):
         """Wait until all plans have ended, and no promise waits for a pod."""
         record, steps_ended = self._record, self._clock.beats[-1]
-        while (
-            record.shifted(max([steps_ended, *(move.version for move in moves_of(record))]), PATIENCE) == inf
-        ):
+
+        def last_event():
+            latest = max([steps_ended, *(move.version for move in moves_of(record))])
+            return min(latest, record.shifted(steps_ended, EVICTIONS_END))
+
+        while record.shifted(last_event(), PATIENCE) == inf:
             planning = any(plan.ended == inf for plan in plans_of(record))
             if not planning and not any(one.may_heal and not one.excuse for _, one in self.breaches(record)):
                 return

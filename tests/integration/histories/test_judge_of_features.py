@@ -11,6 +11,7 @@ from harness.real_controllers import stories
 from harness.real_controllers.bounds.judge import DRIVER
 from harness.real_controllers.excuses import RACE
 from harness.real_controllers.features import Features
+from harness.real_controllers.judge import EVICTIONS_END
 from harness.real_controllers.moves import EVICTING, PLAN
 from harness.real_controllers.record import PLACEHOLDER
 from harness.real_controllers.together import judge
@@ -208,6 +209,14 @@ def test_an_eviction_by_priority(story, mode, priority, broken):
     story.condition("rival-1", PLAN, reason=EVICTING, message=json.dumps(plan))
     story.end("db-1")
     assert story.broken() == broken
+
+
+@pytest.mark.parametrize(("beats", "broken"), [(1, []), (EVICTIONS_END + 1, ["evictions_come_to_an_end"])])
+def test_a_move_long_after_the_last_input(story, beats, broken):
+    story.input("start", "new")
+    story.wait(beats)
+    story.move()
+    assert [promise for promise, _ in judge.breaches(story.record)] == broken
 
 
 def test_a_move_without_repacking(story):
