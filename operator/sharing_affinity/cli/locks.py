@@ -107,7 +107,8 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     def show_changes() -> None:
         nonlocal shown
         table = pods.mark(locks)
-        if (content := [as_json(pool, pods.unstarted, pods.reserved) for pool in table]) != shown:
+        wanted = (pool for pool in table if _wanted(pool, args.pool))
+        if (content := [as_json(pool, pods.unstarted, pods.reserved) for pool in wanted]) != shown:
             shown = content
             show(table, pods.unseen, args, pods.unstarted, pods.reserved)
 

@@ -126,7 +126,7 @@ class SchedulingCycle:
         decision = corrected(self._state, self._placer.reader, pod, decision)
         if found_no_node(decision):
             for feature in self._state.features:
-                decision = feature.describe(self._state.pods[pod], decision)
+                decision = feature.describe(self._state.pods[pod], decision, now)
         return decision
 
     def assume(self, placed: Placed) -> Changes:

@@ -29,7 +29,7 @@ class Feature:
         """Return what else equal pods need in common to share a refusal."""
         return None
 
-    def describe(self, pod: Pod, refusal: Unplaced) -> Unplaced:
+    def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         """Add to the message of a pod that found no node. This must change no state."""
         return refusal
 

@@ -71,6 +71,11 @@ class Subject:
         with suppress(BadObject):  # nothing has checked the kinds that are not simulated
             if found := _failure(root) or (None if pods else _without_pods(root, self.ref.kind)):
                 return found
+        ending = (
+            p for p in simulation.every_pod.values() if p.key[0] == self.ref.namespace and p.meta.deleting
+        )
+        if not pods and (count := sum(map(self._owns, ending))):
+            return Lack(f"it has no new pods yet, and {count} old pod(s) are still ending")
         describe = f"kubectl describe {self.ref.kind.lower()} {self.ref.name} -n {self.ref.namespace}"
         advice = "see the warnings" if simulation.documents else f"see its Events with `{describe}`"
         return None if pods else Lack(f"it has no pods; {advice}")

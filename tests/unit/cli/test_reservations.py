@@ -5,6 +5,11 @@ from harness import objects as o
 from harness.apps import workload
 from harness.rollout_dumps import Dump
 
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.engine import Options
+from sharing_affinity.inspection import offline
+from sharing_affinity.inspection.workload_pods import Subject
+
 WEB = {"for": {"kind": "Deployment", "namespace": "default", "name": "w"}}
 WEB["reason"] = "Deployment default/w is restarting"
 
@@ -24,3 +29,14 @@ def test_locks_names_the_workload_that_wants_its_device_back(cli, replicas):
     (device,) = cli.answer("locks", "-f", file)["pools"][0]["devices"]
     assert device.get("reservations") == ([WEB] if replicas else None)
     assert (f"n1/eth0: reserved: {WEB['reason']}" in cli.run("locks", "-f", file)[1]) == bool(replicas)
+    assert ("Locked,Reserved" in cli.run("locks", "-f", file)[1]) == bool(replicas)
+
+
+def test_explain_of_the_workload_says_that_its_old_pods_are_ending(cli):
+    dump = Dump(cli, "Deployment", "n1/eth0").run("n1/eth0")
+    (pod,) = (raw for raw in dump.objects if raw["kind"] == "Pod")
+    pod["metadata"]["deletionTimestamp"] = o.EPOCH
+    simulation = offline.load([dump.file()], Options())
+    web = Ref("Deployment", "default", "w")
+    lack = Subject(web, {web: workload("Deployment", "w", "a")}).lack(simulation, 0)
+    assert lack.message == "it has no new pods yet, and 1 old pod(s) are still ending"

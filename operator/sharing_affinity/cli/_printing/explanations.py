@@ -94,6 +94,8 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     if "outlook" in content:
         # The pod waits for its own devices, and no longer for any device.
         advice = {_with_reason(content["outlook"]): None} | {a: None for a in advice if a[0] != "nobody"}
+    if any(one["for"]["kind"] != "Pod" for one in content.get("reservations", ())):
+        advice = {("nobody", "what is reserved for a workload goes to that workload first"): None} | advice
     if _HOLDERS in content:
         advice = {_with_reason(content[_HOLDERS]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}

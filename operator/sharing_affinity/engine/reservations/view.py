@@ -90,8 +90,7 @@ class View:
             reason = Cause.KEPT_FOR_SUCCESSORS(values=place.reason)
             found.reasons.update((device, reason) for device, _ in place.holds)
         for device, candidate in {one.id: one for leaf in leaves for one in leaf.candidates}.items():
-            here = ((device, one) for one in self.table.by_device.get(device, ()))
-            closing = next((r for _, r in self._closing(here, keys)), None) or self._needing_limit(device)
+            closing = self.closing(device, keys) or self._needing_limit(device)
             if closing := closing or self._needing_counters(candidate, keys, wanted):
                 found.closed.add(device)
                 found.reasons[device] = closing.finding()
@@ -101,10 +100,12 @@ class View:
                 found.reasons[device] = reservation.finding()
         return found
 
-    def _closing(
-        self, among: Iterable[tuple[DeviceId, Reservation]], keys: Collection[KeyMap]
-    ) -> Iterator[tuple[DeviceId, Reservation]]:
-        return ((d, one) for d, one in among if one.closes(self, d, keys) and self._is_in_the_way(one))
+    def closing(self, device: DeviceId, keys: Collection[KeyMap] = ()) -> Reservation | None:
+        """Find a reservation that closes a device to the pod, which asks for ``keys``."""
+        here = self.table.by_device.get(device, ())
+        return next(
+            (one for one in here if one.closes(self, device, keys) and self._is_in_the_way(one)), None
+        )
 
     def _needing_counters(self, one: Candidate, keys: Collection[KeyMap], wanted: int) -> Reservation | None:
         """Find a reservation whose counters would not be left if the pod got ``wanted`` devices like this."""
@@ -112,7 +113,8 @@ class View:
         rivals = table.on_counters_of(one.id) if one.entry.device.counters else []
         if table.awaits_victims(self.pod):  # its plan has overridden those of lower priority
             rivals = [(device, r) for device, r in rivals if r.priority >= self.pod.priority]
-        unused = dict(self._closing(((d, r) for d, r in rivals if not table.ledger.occupancy(d).holds), keys))
+        empty = ((d, r) for d, r in rivals if not table.ledger.occupancy(d).holds)
+        unused = {d: r for d, r in empty if r.closes(self, d, keys) and self._is_in_the_way(r)}
         drawn: Counter[tuple[str, str]] = Counter()
         for entry in pool.devices if unused else ():
             if (device := (*pool.id, entry.name)) in unused or table.ledger.occupancy(device).holds:

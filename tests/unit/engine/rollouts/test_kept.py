@@ -66,6 +66,7 @@ def test_a_closed_device_goes_only_to_a_waiter_of_higher_priority(priority):
     world = contested(mode="close", priority=priority)
     assert world.closed() == {"eth1": "waiter"}
     assert bool(emptied(world).devices("waiter")) == bool(priority)
+    assert priority or "a workload that is restarting there goes first" in world.answers["waiter"].message
 
 
 @pytest.mark.parametrize("how", ["deleted", "scaled to 0", "a Job"])

@@ -36,9 +36,9 @@ class Preemption(Feature):
         """Closed devices are open to the replacements of a workload, and a back-off is one pod's own."""
         return service_of(pod), pod.key if pod.meta.uid in self.plans.evicted else None
 
-    def describe(self, pod: Pod, refusal: Unplaced) -> Unplaced:
-        plan = self.plans.by_pod.get(pod.key)
-        return replace(refusal, outlook=outlook(self._state, plan)) if plan and not refusal.stall else refusal
+    def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        plan = None if refusal.stall else self.plans.by_pod.get(pod.key)
+        return replace(refusal, outlook=outlook(self._state, plan, now)) if plan else refusal
 
     def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         self.admission.offer(pod)

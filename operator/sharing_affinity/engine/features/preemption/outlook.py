@@ -8,6 +8,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.plans import Plan, device_names
+from sharing_affinity.engine.reservations.view import View, expires
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import LockPreemption, Preempting
 
@@ -24,11 +25,14 @@ def describe(state: ClusterState, plan: Plan) -> Preempting:
     )
 
 
-def outlook(state: ClusterState, plan: Plan) -> Finding:
+def outlook(state: ClusterState, plan: Plan, now: float) -> Finding:
     """What the waiter of a plan is told."""
     found, devices = describe(state, plan), device_names(plan)
     if plan.problem:
         return Cause.PLAN_PAUSED(devices=devices, problem=plan.problem)
+    view = View(state.reservations, plan.waiter, now)
+    if any(map(expires, filter(None, map(view.closing, plan.devices)))):
+        return Cause.PLAN_PAUSED(devices=devices, problem="a workload that is restarting there goes first")
     if found.repacks:
         return Cause.AWAITS_MOVES(devices=devices, victims=len(found.victims))
     if found.evicts:

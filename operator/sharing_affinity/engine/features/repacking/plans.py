@@ -11,7 +11,7 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from math import inf
 from typing import Final
@@ -157,7 +157,13 @@ class MovedWorkload(Reservation):
         return Cause.KEPT_FOR_SUCCESSORS(values=f"a pod of {self.owner} returns to it if its move fails")
 
     def counts_for(self, view: View) -> bool:
-        return view.workload != self.owner and any(one.workload == self.owner for one in self._plan.owed())
+        return view.workload != self.owner and self._is_owed()
+
+    def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
+        return self._is_owed() or bool(self._open())
+
+    def _is_owed(self) -> bool:
+        return any(one.workload == self.owner for one in self._plan.owed())
 
     def _open(self) -> list[Place]:
         moves = (move for move in self._plan.open() if workload_of(move.mover.pod) == self.owner)

@@ -44,7 +44,7 @@ class Rollouts(Feature):
         rolls = workload is not None and self._objects.has_revisions(workload)
         return workload if rolls or workload in self.restarts.by_workload else None
 
-    def describe(self, pod: Pod, refusal: Unplaced) -> Unplaced:
+    def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         return replace(refusal, stall=stall) if (stall := self.stalls.known(pod)) else refusal
 
     def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
