@@ -265,4 +265,4 @@ def test_the_judge_imports_nothing_of_the_product():
     code = (
         "import sys; sys.modules['sharing_affinity'] = None; import harness.real_controllers.together.judge"
     )
-    subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], check=True)
+    subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[1], check=True)
