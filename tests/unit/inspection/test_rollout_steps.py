@@ -130,9 +130,15 @@ def test_recreate_keeps_the_device_from_a_waiting_pod(cli):
     assert dump.apply(strategy={"type": "Recreate"}) == ""
 
 
-def test_a_pod_that_closes_a_device_races_with_the_new_pods(cli):
+@pytest.mark.parametrize("priority", [0, 1])
+def test_only_a_pod_of_higher_priority_takes_a_closed_device_from_the_new_pods(cli, priority):
     dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
-    dump.objects += [o.claim("waiter", "W"), o.pod("waiter", created="2099-01-01T00:00:00Z")]
+    dump.objects += [
+        o.claim("waiter", "W"),
+        o.pod("waiter", created="2099-01-01T00:00:00Z", priority=priority),
+    ]
     manifest = workload("Deployment", "w", "b", replicas=2, strategy={"type": "Recreate"})
-    assert "the rollout" not in cli.run("simulate", "-f", dump.file(manifest))[2]
-    assert "the rollout" in cli.run("simulate", "--lock-preemption=close", "-f", dump.file(manifest))[2]
+    if not priority:
+        assert "the rollout" not in cli.run("simulate", "-f", dump.file(manifest))[2]
+    warnings = cli.run("simulate", "--lock-preemption=close", "-f", dump.file(manifest))[2]
+    assert ("the rollout" in warnings) == bool(priority)
