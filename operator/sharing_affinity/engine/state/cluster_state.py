@@ -95,7 +95,7 @@ class ClusterState:
         self.is_unsettled = self._assumptions.is_unsettled
 
         self._pods = PodTracker(options, self.nodes, self.claims, self._assumptions)
-        self.pods = self._pods.pods
+        self.pods, self.terminating = self._pods.pods, self._pods.terminating
         self.usage = self._pods.usage
         self.pending, self.wishes = self._pods.pending, self._pods.wishes
         self.node_backoff = self._pods.node_backoff

@@ -62,6 +62,7 @@ class PodTracker:
         """Pods that may preempt, and that kube-scheduler does not try again for their allocation."""
         self.marked: dict[PodKey, None] = {}
         """Pods with a mark for waking. `pods` has them without the mark."""
+        self.terminating: dict[PodKey, None] = {}
         self._expected: dict[PodKey, str] = {}
         """The pods for which holders are evicted, with their nodes."""
         self.wishes = Wishes(weakly(self._with_open_claims))
@@ -75,6 +76,8 @@ class PodTracker:
         if before is not None:
             pod = with_parts_of(before, pod)
         self.pods[pod.key] = pod = self._without_marks(pod)
+        if pod.meta.deleting:
+            self.terminating[pod.key] = None
         for key in self._claim_keys(before) - self._claim_keys(pod) if before is not None else ():
             self._unlink(key, pod.key)
         for key in self._claim_keys(pod):
@@ -121,6 +124,7 @@ class PodTracker:
         self.pending.drop(pod.key)
         self.wishes.pop(pod.key, None)
         self.bare.pop(pod.key, None)
+        self.terminating.pop(pod.key, None)
         self.asleep.pop(pod.key, None)
         self.marked.pop(pod.key, None)
         given = self._follow_tie(pod, _tie(pod), now, gone=True)

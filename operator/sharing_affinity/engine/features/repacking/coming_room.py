@@ -13,7 +13,7 @@ from sharing_affinity.engine.workloads.reader import Replicas, Workloads
 
 
 def is_room_coming(placer: Placer, attempt: Attempt, workloads: Workloads, now: float) -> bool:
-    """Whether to wait instead of moving pods. This looks at all pods. Raises `Abort` and `NotReady`."""
+    """Whether to wait instead of moving pods. Raises `Abort` and `NotReady`."""
     state, pod = attempt.state, attempt.pod
     if (rollout := workloads.rollout(pod)) is not None and missing(state, rollout) < 0:
         return True  # its Deployment will remove an old pod without waiting for this one
@@ -33,7 +33,7 @@ def _leaving(state: ClusterState, now: float) -> dict[str, tuple[list[Holder], l
     """By node, the claims whose pod has ended, and the pods that are ending and not stuck."""
     found: dict[str, tuple[list[Holder], list[Pod]]] = {}
     overdue = now - state.options.reopen_after
-    for pod in state.pods.values():
+    for pod in map(state.pods.__getitem__, state.terminating):
         if pod.meta.deleting and (parse_time(pod.meta.deletion_time) or now) > overdue:
             found.setdefault(pod.node_name, ([], []))[1].append(pod)
     devices = {device for key in state.idle for device in state.ledger.devices_of(state.claims[key].meta.uid)}
