@@ -50,6 +50,7 @@ class Judge:
     """Seconds from creation to binding of each pod that fits and needs no scarce device, by its name."""
     created: dict[str, float] = field(default_factory=dict)
     """When each of them was created."""
+    priorities: dict[str, int] = field(default_factory=dict)
     pods: int = 0
     """Pods seen in all."""
     _pods: dict[str, _Pod] = field(default_factory=dict)
@@ -74,6 +75,7 @@ class Judge:
             if known.fitting == "all" and labels.get(CLASS) != SCARCE:
                 self.waits[known.name] = now - known.created
                 self.created[known.name] = known.created
+                self.priorities[known.name] = pod["spec"].get("priority", 0)
         known.started = pod["status"].get("phase") != "Pending" or "deletionTimestamp" in metadata
 
     def see_claims(self, changes: Iterable[Change]) -> None:

@@ -11,7 +11,7 @@ import asyncio
 import os
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 
 import pytest
@@ -51,6 +51,8 @@ REST = 120.0
 """Seconds without progress after which a pod that waits has been left behind."""
 VIEWS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
 
+Timeline = list[tuple[float, str]]
+
 
 @pytest.mark.parametrize("seed", [0])
 @pytest.mark.long
@@ -61,24 +63,27 @@ def test_a_short_week(seed: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.measures
-@pytest.mark.parametrize(
-    ("seed", "size", "scheduler_qps"),
-    [(0, CALM, 1000), (0, CALM, 50), (1, LONG, 1000)],
-    ids=["calm", "equal-limits", "busy"],
-)
-def test_a_week_and_the_same_without_the_operator(seed: int, size: Size, scheduler_qps: int) -> None:
+@pytest.mark.parametrize("scheduler_qps", [1000, 50], ids=["calm", "equal-limits"])
+def test_a_week_and_the_same_without_the_operator(scheduler_qps: int) -> None:
     """The operator has its default of 50 requests per second, which is also that of kube-scheduler."""
     outcomes = {}
     for mode in ("evict", "off"):
         with started(scheduler_qps) as cluster, Operator(cluster, mode) as operator:
-            outcomes[mode] = asyncio.run(play(cluster, seed, size, operator))
+            outcomes[mode] = asyncio.run(play(cluster, 0, CALM, operator))
     with started(scheduler_qps) as cluster:
-        stock = asyncio.run(play(cluster, seed, size, None))
+        stock = asyncio.run(play(cluster, 0, CALM, None))
 
     for mode, ours in outcomes.items():
         print(f"{mode}/kube-scheduler: p50 {ours.p50 / stock.p50:.2f}, p99 {ours.p99 / stock.p99:.2f}")
-    if size is CALM:
-        assert outcomes["evict"].refused == outcomes["off"].refused == []
+    assert outcomes["evict"].refused == outcomes["off"].refused == []
+
+
+@pytest.mark.long
+@pytest.mark.measures
+@pytest.mark.parametrize("mode", ["evict", "off", None], ids=["evict", "off", "alone"])
+def test_a_busy_week(mode: str | None) -> None:
+    with started() as cluster, Operator(cluster, mode) if mode else nullcontext() as operator:
+        asyncio.run(play(cluster, 1, LONG, operator))
 
 
 class Outcome(NamedTuple):
@@ -146,6 +151,7 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     """Play the seed's plan, let the cluster come to rest, end everything; fail on what the judge finds."""
     judge, allocations, plan = Judge(keyed=operator is not None), Allocations(), draw(seed, size)
     evictions, evicts = Evictions(), operator is not None and operator.mode == "evict"
+    timeline: Timeline = []
     async with Client(Login(str(cluster.kubeconfig))) as client:
         kubelets = Kubelets(client)
 
@@ -157,7 +163,9 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
                 kubelets.see(pod, there)
 
         def see_claims(changes: Sequence[Change]) -> None:
+            known = len(judge.double)
             judge.see_claims(changes)
+            timeline.extend((time.monotonic(), problem) for problem in judge.double[known:])
             for claim, there in changes:
                 allocations.see_claim(claim, there, time.monotonic())
 
@@ -174,7 +182,9 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
             )
         ]
         async with in_background(*watching, kubelets.raise_errors()):
-            player = Player(client, kubelets, restarts(cluster, operator), fenced=operator is not None)
+            player = Player(
+                client, kubelets, restarts(cluster, operator, timeline), fenced=operator is not None
+            )
             await player.prepare(size.nodes)
             began = time.monotonic()
             await player.play(plan)
@@ -193,6 +203,10 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     slowest = waits[len(waits) * 99 // 100 :]
     p50, p99 = waits[len(waits) // 2][0], slowest[0][0]
     print(f"{who}, seed {seed}: {judge.pods} pods in {took:.0f} s, {len(evictions.victims)} evicted")
+    for priority in sorted(set(judge.priorities.values()), reverse=True):
+        own = [seconds for seconds, pod in waits if judge.priorities[pod] == priority]
+        median, late = own[len(own) // 2], own[len(own) * 99 // 100]
+        print(f"priority {priority}: {len(own)} pods, p50 {median:.2f} s, p99 {late:.2f} s")
     print(f"from creation to binding: p50 {p50:.2f} s, p99 {p99:.2f} s; the slowest:")
     for seconds, pod in slowest[-10:]:
         created, seen = judge.created[pod], allocations.last_seen(pod)
@@ -205,7 +219,9 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     print(
         f"refused nodes: {len(refused)} {refused[:10]}, and {len(cleared) - len(refused)} that the plan loses"
     )
-    print(f"devices given out twice: {judge.double}")
+    print(f"devices given out twice: {len(judge.double)}")
+    for moment, what in sorted(timeline) if judge.double else ():
+        print(f"  {moment - began:.1f} s: {what}")
     # In the busy week, a device can be overbooked with kube-scheduler 1.37 alone. The cause is unknown.
     if operator or size is not LONG:
         assert judge.double == []
@@ -214,11 +230,13 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     return Outcome(p50, p99, refused)
 
 
-def restarts(cluster: Cluster, operator: Operator | None) -> Restarts:
+def restarts(cluster: Cluster, operator: Operator | None, timeline: Timeline) -> Restarts:
     def restart(name: str, kill: bool) -> None:
         if name == "apiserver" and operator is not None:
             operator.until_started()
+        timeline.append((time.monotonic(), f"{name} ends"))
         cluster.restart(name, kill9=kill)
+        timeline.append((time.monotonic(), f"{name} is back"))
 
     def component(name: str) -> Callable[[bool], Awaitable[None]]:
         return lambda kill: asyncio.to_thread(restart, name, kill)
