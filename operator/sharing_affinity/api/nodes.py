@@ -14,6 +14,10 @@ from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.resources import Amounts, read_amounts
 
 _DECIMAL: Final = re.compile("0|-?[1-9][0-9]{0,18}")
+DOWN_TAINTS: Final = frozenset(
+    f"node.kubernetes.io/{name}" for name in ("unreachable", "not-ready", "out-of-service")
+)
+"""The keys of the taints that mark a node as down."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +77,11 @@ class Node:
     @property
     def name(self) -> str:
         return self.meta.name
+
+    @property
+    def is_down(self) -> bool:
+        """Whether the kubelet does not answer or is not ready. The node's pods may still run."""
+        return any(taint.key in DOWN_TAINTS for taint in self.taints)
 
 
 def parse_node(raw: object) -> Node:
