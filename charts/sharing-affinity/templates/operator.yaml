@@ -445,6 +445,13 @@ rules:
   - list
   - watch
 - apiGroups:
+  - scheduling.k8s.io
+  resources:
+  - priorityclasses
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - sharingaffinity.dev
   resources:
   - sharingaffinitydrivers

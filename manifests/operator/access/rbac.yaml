@@ -50,6 +50,10 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses, csinodes, csidrivers, csistoragecapacities, volumeattachments]
     verbs: [list, watch]
+  # Whether the cluster uses priorities. Without this, an unbound pod keeps its devices from a more important one.
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    verbs: [list, watch]
   # Drivers that a SharingAffinityDriver names, and the rule that fences their devices. The policy
   # sharing-affinity-operator-rules limits what the rules may be.
   - apiGroups: [sharingaffinity.dev]

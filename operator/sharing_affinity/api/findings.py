@@ -340,6 +340,11 @@ class Cause(Enum):
         "wait until they end",
         Actor.NOBODY,
     )
+    AWAITS_UNBOUND = (
+        "the operator takes {claims} allocation(s) on node {node} from unbound pods of lower priority",
+        "wait a moment",
+        Actor.NOBODY,
+    )
     AWAITS_VICTIMS = (
         "the operator evicts pods from {devices} for this pod, and {victims} of them remain",
         "wait until they have ended",

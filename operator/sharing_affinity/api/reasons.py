@@ -67,6 +67,8 @@ class NoticeReason(StrEnum):
     """On a pod: its device also has holders with other keys."""
     EVICTED = "EvictedFromDevice"
     """On a pod: it was evicted for a pod of higher priority, or to be moved."""
+    GAVE_WAY = "GaveWay"
+    """On a pod: a pod of higher priority has taken its devices before it had a node."""
     EVICTION_REFUSED = "EvictionRefused"
     """On a pod: its victims could not be evicted in time."""
     REOPENED = "DeviceReopened"
@@ -167,6 +169,7 @@ EVENT_REASONS: Final = (
     NoticeReason.MISPLACED,
     NoticeReason.MIXED_KEYS,
     NoticeReason.EVICTED,
+    NoticeReason.GAVE_WAY,
     NoticeReason.EVICTION_REFUSED,
     NoticeReason.REOPENED,
     NoticeReason.TEMPLATE_NOT_CREATED,

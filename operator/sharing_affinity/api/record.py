@@ -5,6 +5,9 @@ The value is a JSON object: ``{"attempt": id, "allocationTimestamp": RFC 3339 se
 ``results`` has an entry for each allocation result. ``shareID`` is empty for a device that is not shared, and
 ``keys`` for a device outside affinity pools. ``keys`` are those of extractors, never the claim's namespace.
 
+Before the allocation gives way to another pod, the record gets ``"releasedFrom"`` with the name of its node.
+That is empty if the devices belong to no node.
+
 Locks do not come from the record. But if the record belongs to the stored allocation, and its keys differ
 from those extracted now, the device is Unreconstructable until it is drained.
 """
@@ -46,6 +49,7 @@ class Record:
     attempt: str
     timestamp: str
     results: tuple[RecordedResult, ...]
+    released_from: str | None = None
 
     def with_attempt(self, attempt: str) -> Record:
         return replace(self, attempt=attempt)
@@ -68,6 +72,7 @@ def encode(record: Record) -> str:
                 }
                 for r in record.results
             ],
+            **({} if record.released_from is None else {"releasedFrom": record.released_from}),
         },
         separators=(",", ":"),
         ensure_ascii=False,
@@ -93,7 +98,8 @@ def decode(text: str) -> Record | None:
         if result is None:
             return None
         results.append(result)
-    return Record(attempt, shared(timestamp), tuple(results))
+    node = raw.get("releasedFrom")
+    return Record(attempt, shared(timestamp), tuple(results), node if isinstance(node, str) else None)
 
 
 def _decode_result(entry: Any) -> RecordedResult | None:

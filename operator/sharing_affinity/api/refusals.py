@@ -30,6 +30,8 @@ class Refusal:
     """kube-scheduler saw a claim of the pod without an allocation."""
     deallocated: bool = False
     """kube-scheduler has cleared the allocation of a claim in this attempt."""
+    unavailable: bool = False
+    """A node was refused because a claim is allocated for another one."""
 
 
 _new_refusal: Final = constructor(Refusal)
@@ -45,4 +47,5 @@ def read_refusal(message: str) -> Refusal:
         no_node=reasons.startswith("0/"),
         unallocated=FOR_CLAIMS[0] in reasons,
         deallocated="deallocation of ResourceClaim completed" in reasons,
+        unavailable=FOR_CLAIMS[1] in reasons,
     )

@@ -1,4 +1,4 @@
-"""Views of the objects that group pods: Namespaces, Services and PodDisruptionBudgets."""
+"""Views of the objects that group pods: Namespaces, Services, PodDisruptionBudgets and PriorityClasses."""
 
 from __future__ import annotations
 
@@ -34,6 +34,15 @@ class DisruptionBudget:
     """The selector is empty, and not absent. For the Eviction API, that is every pod of the namespace."""
     guards_unready: bool = True
     """Whether the Eviction API asks the budget also for a pod that is not ready."""
+
+
+@dataclass(frozen=True, slots=True)
+class PriorityClass:
+    meta: ObjectMeta
+
+
+def parse_priority_class(raw: object) -> PriorityClass:
+    return PriorityClass(read_meta(Reader.document_of(raw, "PriorityClass")))
 
 
 def parse_namespace(raw: object) -> Namespace:

@@ -27,11 +27,10 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import Kind
 
-_PRIORITIES = Kind("PriorityClass", VERSIONS["PriorityClass"], "priorityclasses")
 _RUNTIMES = Kind("RuntimeClass", VERSIONS["RuntimeClass"], "runtimeclasses")
 _MEANS = {
     kinds.TEMPLATES.kind: "only the templates of the files are known",
-    _PRIORITIES.kind: "only the PriorityClasses of the files are known",
+    kinds.PRIORITIES.kind: "only the PriorityClasses of the files are known",
     _RUNTIMES.kind: "only the RuntimeClasses of the files are known",
     kinds.MUTATING_BINDINGS.kind: "extended resources count as converted if their class has the label",
     autoscalers.KIND: "only the HorizontalPodAutoscalers of the files are known",
@@ -68,7 +67,6 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     further = [
         *kinds.ADVISORY,
         kinds.TEMPLATES,
-        _PRIORITIES,
         _RUNTIMES,
         *_workload_kinds(documents, namespace),
         *([kinds.MUTATING_BINDINGS] if _converts([*stored, *(one.raw for one in documents)]) else ()),

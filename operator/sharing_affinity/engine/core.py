@@ -28,6 +28,7 @@ from sharing_affinity.engine.features.node_groups.fleet import Fleet, fleet_of
 from sharing_affinity.engine.features.node_groups.planner import NodePlanner
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.features.preemption.feature import Preemption
+from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.outlook import describe
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts import costs
@@ -37,6 +38,7 @@ from sharing_affinity.engine.placement.hidden import hidden_device
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.queue.pending_pods import EVALUATION
 from sharing_affinity.engine.releases import Releases
 from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
@@ -99,8 +101,10 @@ class Engine:
         self._follow_ups = FollowUps(self._state)
         self._cycle = SchedulingCycle(self._state, self._placer)
         self._rollouts, self._node_groups = Rollouts(self._state, self._placer), NodeGroups(self._state)
-        self._preemption = (Repacking if self.options.repack else Preemption)(self._state, self._placer)
-        on = (self._rollouts, self._preemption) if makes_plans(self.options) else (self._rollouts,)
+        self._giving_way = GivingWay(self._state, self._placer)
+        preemption = Repacking if self.options.repack else Preemption
+        self._preemption = preemption(self._state, self._placer, self._giving_way)
+        on = (self._rollouts, self._giving_way, *([self._preemption] if makes_plans(self.options) else ()))
         self._state.features += map(weakref.proxy, on)
         self._node_planner = NodePlanner(self._state, self._placer, self._evaluations, self._node_groups)
         self._releases = Releases(self._state)
@@ -160,6 +164,8 @@ class Engine:
         """
         if self._state.device_index.busy:
             self._note(Changes(self._state.device_index.nearly_done()))
+        if self._state.holders.unextracted and now < self._state.pending.leading_since + EVALUATION:
+            return ()  # the first pods would be refused for locks that are known in a moment
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:
             decided += self._cycle.take(turn, now, new_uuid, self.decide)
@@ -168,7 +174,11 @@ class Engine:
     def run_until_settled(self, now: float, new_uuid: Callable[[], str]) -> Iterator[Decided]:
         """Decide until nothing changes. Time stands still, so back-offs are skipped."""
         pending = self._state.pending
-        make_plans = partial(self._preemption.spare_time, now, lambda: True) if self._preempts() else tuple
+
+        def make_plans() -> None:
+            for feature in (self._giving_way, *([self._preemption] if self._preempts() else ())):
+                feature.spare_time(now, lambda: True)
+
         while True:
             final_answer(make_plans, self.extract)
             if (turn := pending.next(now)) is None:
@@ -195,9 +205,10 @@ class Engine:
         return self._state.unsettled()
 
     def old_records(self) -> Mapping[str, tuple[str, str]]:
-        """Other unallocated claims with a record."""
+        """Other unallocated claims with a record that is no longer needed."""
         state = self._state
         left = state.open_records.keys() - state.assumed.keys() - state.unsettled().keys()
+        left -= {uid for uid, cleared in state.node_backoff.cleared.items() if cleared.serial}
         return {uid: state.open_records[uid] for uid in left}
 
     def next_at(self) -> float:
@@ -225,6 +236,8 @@ class Engine:
         if found_no_node(decision):
             stalls, admission = self._rollouts.stalls, self._preemption.admission
             with suppress(NotReady):
+                if outlook := self._placer.attempt(pod, now, self._giving_way.outlook):
+                    return replace(decision, outlook=outlook, stall=None)
                 if (workload := stalls.rolling(self._state.pods[pod])) and (
                     stall := stalls.judge(workload, now)
                 ):
@@ -359,7 +372,13 @@ class Engine:
 
     def releases(self, now: float) -> tuple[Release, ...]:
         """The next steps to free unused allocations. Call this after changes, and regularly."""
-        return self._releases.due(now, lambda pod: self.decide(pod, now, lambda: ""))
+        urgent = {release.uid: release for release in self._giving_way.releases(now)}
+        others = self._releases.due(now, lambda pod: self.decide(pod, now, lambda: ""))
+        return (*urgent.values(), *(release for release in others if release.uid not in urgent))
+
+    def expects_releases(self) -> bool:
+        """Whether a pod waits for :meth:`releases`, so that it should be called soon."""
+        return bool(self._giving_way.by_pod)
 
     def follow_ups(self, now: float) -> tuple[FollowUp, ...]:
         """The steps that are due to bring placed pods to their nodes."""
@@ -384,8 +403,8 @@ class Engine:
         return was_keeping
 
     def withdrawn(self) -> tuple[str, ...]:
-        """Assumed claims, by UID, whose devices were given back to kube-scheduler since the last call. Their
-        allocations must not be written any more."""
+        """Assumed claims, by UID, whose devices were given back to kube-scheduler since the last call, or
+        give way to another pod. Their allocations must not be written any more."""
         found = tuple(self._state.withdrawn)
         self._state.withdrawn.clear()
         return found

@@ -121,7 +121,7 @@ class SchedulingCycle:
         if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
             plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)
             return plan.refusal or plan.members.get(pod, decision)
-        if isinstance(decision, Placed) and needs_guard(self._state.pods[pod], decision):
+        if isinstance(decision, Placed) and needs_guard(self._state, self._state.pods[pod], decision, now):
             return guarded(decision)
         decision = corrected(self._state, self._placer.reader, pod, decision)
         if found_no_node(decision):

@@ -10,6 +10,10 @@ kube-scheduler has to add the pod, and an admission policy removes the guard in 
 both. The operator removes a guard if that policy is missing, if no pod waits, if kube-scheduler does not
 preempt, or after some time without a nomination. The pod that the guard stands for then gets the reservation.
 
+In a cluster with PriorityClasses, and while kube-scheduler is behind, every pod outside a PodGroup gets a
+guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler wants to
+clear the allocation.
+
 **Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
 (`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
 
@@ -63,7 +67,7 @@ class FollowUps:
     def due(self, now: float) -> tuple[FollowUp, ...]:
         found = []
         before, self._tries = self._tries, {}
-        for step, delay in (*self._wakes(), *self._marks(), *self._guards(), *self._moves(now)):
+        for step, delay in (*self._wakes(), *self._marks(), *self._guards(now), *self._moves(now)):
             key = (step.step, step.uid, step.cleared, delay)
             due, times = before.get(key, (now + delay, 0))
             spent = times >= MAX_WAKES and step.step in (Step.NOMINATE, Step.LABEL)
@@ -111,20 +115,25 @@ class FollowUps:
             # The request that set the mark is normally followed by one that removes it.
             yield _on(self._state.pods[key], Step.UNMARK), FIRST_PAUSE
 
-    def _guards(self) -> _Needed:
+    def _guards(self, now: float) -> _Needed:
         state = self._state
         if not state.guarded:
             return
         # The writes for a large gang take longer than a guard lasts.
         assumed = (state.pods.get(assumption.pod) for assumption in state.assumed.values())
         writing = {group_key(pod) for pod in assumed if pod is not None and pod.group}
+        guards_all = state.guards_all(now)
         for claim in (state.claims[key] for key in state.guarded):
             pods = state.live_pods(claim)
             binding = claim.reserved_for[-1] != GUARD  # kube-scheduler appends the pod
             if binding or not pods or any(pod.node_name or state.groups.is_stuck(pod) for pod in pods):
                 yield _on(claim, Step.UNGUARD), 0.0
-            elif not any(pod.nominated_node or group_key(pod) in writing for pod in pods):
-                yield _on(claim, Step.UNGUARD), PROOF_DELAY if all(map(_cannot_use, pods)) else GUARD_TIME
+            elif any(pod.nominated_node or group_key(pod) in writing for pod in pods):
+                continue
+            elif all(map(_cannot_use, pods)):
+                yield _on(claim, Step.UNGUARD), PROOF_DELAY
+            elif not (guards_all and any(_keeps_guard(pod, claim) for pod in pods)):
+                yield _on(claim, Step.UNGUARD), GUARD_TIME
 
     def _moves(self, now: float) -> _Needed:
         state = self._state
@@ -156,12 +165,20 @@ class FollowUps:
         )
 
 
-def needs_guard(pod: Pod, placed: Placed) -> bool:
-    """Whether kube-scheduler has to refuse the pod once without clearing the allocation.
+def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bool:
+    """Whether kube-scheduler has to refuse the pod once without clearing the allocation, or has to ask
+    before it binds the pod.
 
     After a clear, this refusal makes sure that the next ones differ from those in its cache.
     """
-    return bool(placed.victims or pod.nominated_node or (pod.refusal is not None and pod.refusal.deallocated))
+    was_cleared = pod.refusal is not None and pod.refusal.deallocated
+    may_give_way = state.guards_all(now) and not (pod.node_name or pod.group)
+    return bool(placed.victims or pod.nominated_node or was_cleared or may_give_way)
+
+
+def _keeps_guard(pod: Pod, claim: Claim) -> bool:
+    would_clear = pod.refusal is not None and pod.refusal.unavailable and not pod.refusal.deallocated
+    return pod.meta.uid == claim.reserved_for[0] and not (pod.group or would_clear)
 
 
 def guarded(placed: Placed) -> Placed:

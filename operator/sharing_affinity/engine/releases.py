@@ -11,7 +11,8 @@ Reasons to free an allocation (`_reason`):
 4. Another pod needs the device or the node: the grace time is over, kube-scheduler could not place the pod
    of the allocation (`_was_refused`), and without the allocation the other pod could be placed. One
    allocation is freed for each waiting pod. No reserved claim is freed while kube-scheduler is down. The
-   allocations of a gang count as one, because another gang may need all of them.
+   allocations of a gang count as one, because another gang may need all of them. A pod of higher priority
+   does not wait for the grace time.
 
 kube-scheduler may be binding the pod at the same moment. It writes nothing to a claim that its pod has
 reserved already, so there would be no conflict. Therefore an allocation is freed in steps:
@@ -90,6 +91,8 @@ def _fine_until(state: ClusterState, claim: Claim) -> float:
     pods = state.waiting_pods(claim)
     if claim.allocation is None or not claim.reserved_for or any(p.group or p.claims[1:] for p in pods):
         return -inf
+    if any(_was_tried(state, pod) for pod in pods):
+        return -inf
     since = parse_time(claim.allocation.timestamp)
     return -inf if since is None else since + state.options.grace
 
@@ -111,7 +114,7 @@ def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide
         if claim.allocation is None or not is_own(claim):
             continue
         pods = state.waiting_pods(claim)
-        if not {pod.meta.uid for pod in pods}.issuperset(claim.reserved_for):
+        if not {pod.meta.uid for pod in pods}.issuperset(claim.consumers):
             # kube-controller-manager frees this claim.
             continue
         if any(pod.nominated_node for pod in pods):
@@ -147,12 +150,20 @@ def _reason(
     if ready and not any(_can_follow(state, pod) for pod in ready):
         return "the pod's other claims cannot be allocated on that node"
     since = parse_time(allocation.timestamp)
-    if since is None or now < since + state.options.grace:
-        return ""
     reserved = [p for p in pods if p.meta.uid in claim.reserved_for]
+    if since is None or now < since + state.options.grace:
+        # An allocation with a guard gives way in one step, and a gang to nobody.
+        was_tried = not claim.only_guarded and all(_was_tried(state, p) and not p.group for p in pods)
+        outranked = was_tried and others.could_have(claim, above=max(p.priority for p in pods))
+        return "kube-scheduler refused its pod, and a pod of higher priority waits" if outranked else ""
     if all(_was_refused(state, p, since) for p in reserved) and others.could_have(claim):
         return "its pod stayed unscheduled while another pod needs the device or the node"
     return ""
+
+
+def _was_tried(state: ClusterState, pod: Pod) -> bool:
+    """Whether the pod's last refusal is about its allocation. An earlier one may be written after it."""
+    return pod.key in state.tried and pod.refusal is not None and not pod.refusal.unallocated
 
 
 def _was_refused(state: ClusterState, pod: Pod, since: float) -> bool:
@@ -211,14 +222,14 @@ class _Others:
         self._helped: set[PodKey] = set()
         self._gangs: dict[GroupKey, bool] = {}
 
-    def could_have(self, claim: Claim) -> bool:
-        """Whether a refused pod could have devices of this claim, or room on its node.
+    def could_have(self, claim: Claim, above: float = -inf) -> bool:
+        """Whether a refused pod ``above`` a priority could have devices of this claim, or room on its node.
 
         Each pod counts for one claim."""
         state = self._state
         pod = next((p for p in state.waiting_pods(claim) if (g := state.groups.of(p)) and g.min_count), None)
         if pod is None:
-            return self._could_have([claim], state.pods_of_claim.get(claim.key, set()))
+            return self._could_have([claim], state.pods_of_claim.get(claim.key, set()), above)
         if group_key(pod) not in self._gangs:
             members = state.groups.members(pod).ready
             keys = {(key[0], entry.claim) for key in members for entry in state.pods[key].claims}
@@ -226,7 +237,7 @@ class _Others:
             self._gangs[group_key(pod)] = self._could_have(idle, members)
         return self._gangs[group_key(pod)]
 
-    def _could_have(self, claims: list[Claim], own: set[PodKey]) -> bool:
+    def _could_have(self, claims: list[Claim], own: set[PodKey], above: float = -inf) -> bool:
         if not self._left:
             return False
         state = self._state
@@ -238,7 +249,7 @@ class _Others:
             groups = state.pending.waiting_for([*state.freed(devices), *room])
             for pods in sorted(groups, key=lambda pods: _lot(next(iter(pods)), self._now)):
                 pod = next((key for key in pods if key not in self._helped and key not in own), None)
-                if pod is None:
+                if pod is None or state.pods[pod].priority <= above:
                     continue
                 if not self._left:
                     return False

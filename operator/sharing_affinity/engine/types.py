@@ -369,7 +369,8 @@ class Release:
     """The next step to free an unused allocation, valid for this ``resource_version``.
 
     The first step removes the reservation, the second the allocation. Neither is taken if one of ``pods``
-    (UID to name) has been bound meanwhile."""
+    (UID to name) has been bound meanwhile. With ``node``, the node of the allocation, there is one step: a
+    guard is the only consumer, and the allocation gives way to another pod."""
 
     namespace: str
     name: str
@@ -377,6 +378,7 @@ class Release:
     resource_version: str
     reason: str
     pods: Mapping[str, str] = field(default_factory=dict)
+    node: str | None = None
 
 
 class Step(StrEnum):

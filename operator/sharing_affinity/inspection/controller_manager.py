@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from sharing_affinity.api import Pod, extended_resources
+from sharing_affinity.api import Pod, extended_resources, marks
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey
 from sharing_affinity.inspection.simulation import JSON, Rollout, Simulation
@@ -80,6 +80,7 @@ def delete(simulation: Simulation, pod: Pod) -> None:
         if raw is None:
             continue
         users = (raw.get("status") or {}).get("reservedFor") or []
+        users = marks.stood_for(users) or users
         others = [user for user in users if user.get("uid") != uid]
         if any(owner.get("uid") == uid for owner in raw["metadata"].get("ownerReferences") or ()):
             del simulation.claims[key]

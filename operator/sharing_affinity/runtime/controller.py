@@ -77,7 +77,8 @@ BURST_RELEASES: Final = 5.0
 RELEASES_SHARE: Final = 0.1
 """Maximum share of the time for these searches. Among a thousand idle allocations, one takes long."""
 FOLLOW_UPS: Final = 0.1
-"""Seconds between two searches for follow-ups. They get the same share of the time as releases."""
+"""Seconds between two searches for follow-ups, and for releases that a pod waits for. They get the same
+share of the time as other releases."""
 
 log = structlog.get_logger("controller")
 
@@ -428,7 +429,8 @@ class Controller:
             result.decided = engine.work(
                 now, self._new_uuid, _Stopwatch(self._clock, until, result.durations)
             )
-            if now >= self._releases.due(RELEASES_SHARE, orders.between_releases):
+            between = FOLLOW_UPS if engine.expects_releases() else orders.between_releases
+            if now >= self._releases.due(RELEASES_SHARE, between):
                 result.releases = self._releases.spend(now, engine.releases)
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)

@@ -112,7 +112,7 @@ class _ClassReplay(Replay):
         for pod in sorted(pods, key=lambda pod: pod.key in staying):
             # A claim of several pods is allocated again only once, and only if its class changes.
             held = self._held(pod)
-            kept = {c.meta.name for c in held if len(c.reserved_for) > 1 and not self._is_concerned(c)}
+            kept = {c.meta.name for c in held if len(c.consumers) > 1 and not self._is_concerned(c)}
             done = {c.meta.name for c in held if c.meta.uid in renewed}
             given_up = [claim.meta.uid for claim in held if claim.meta.name not in kept | done]
             entries = [

@@ -6,7 +6,8 @@
    node for a while, longer each time. After a failed binding condition the first pause is short, because the
    next attempt on the same device may succeed.
 
-:mod:`follow_ups` ends a cool-down early.
+:mod:`follow_ups` ends a cool-down early. So does :mod:`giving_way`, whose cool-downs are longer: they begin
+when kube-scheduler is behind.
 """
 
 from __future__ import annotations
@@ -19,6 +20,8 @@ from sharing_affinity.engine.types import Options, PodKey
 
 BRIEF: Final = 1.0
 """Seconds of the first exclusion after a failed binding condition. Enough to move to another node."""
+LONGER: Final = 10
+"""The factor for the cool-down of a claim that gave way."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +33,8 @@ class Cleared:
     pods: frozenset[str]
     version: str = ""
     """The first resourceVersion that showed the claim without the allocation."""
+    serial: int = 0
+    """Only for a claim that gave way: `NodeBackoff.given_way` at that time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +52,8 @@ class NodeBackoff:
     def __init__(self, options: Options) -> None:
         self._options = options
         self.cleared: dict[str, Cleared] = {}
+        self.given_way = 0
+        """Grows by one for each claim that gives way."""
         self.told: dict[PodKey, str] = {}
         """Waiting pods whose refusal said that kube-scheduler cleared a claim, with that resourceVersion."""
         self._exclusions: dict[tuple[PodKey, str], dict[str, Exclusion]] = {}
@@ -54,6 +61,12 @@ class NodeBackoff:
     def clear(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str = "") -> None:
         """A claim on this node was deallocated: begin its cool-down, which ends at once with these pods."""
         self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods, version)
+
+    def give_way(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str) -> None:
+        """As :meth:`clear`, for a claim that was deallocated for a pod of higher priority."""
+        self.given_way += 1
+        until = now + LONGER * self._options.cool_down
+        self.cleared[claim_uid] = Cleared(node, until, pods, version, self.given_way)
 
     def pod_ended(self, claim_uid: str, pod_uid: str) -> None:
         """End the cool-down of a claim if no other pod can be on the way to its node."""

@@ -24,6 +24,7 @@ class Assumption:
     pod: PodKey
     allocation: Allocation
     record: Record
+    guarded: bool = False
     confirmed: bool = False
     confirmed_at: str = ""
     doubtful: bool = False
@@ -72,4 +73,7 @@ class Assumptions:
         assumption = self.assumed.get(claim.meta.uid)
         if assumption is not None:
             return assumption.doubtful
-        return claim.record is not None and self.ended.get(claim.meta.uid) != claim.record.attempt
+        record = claim.record
+        if record is None or record.released_from is not None:
+            return False
+        return self.ended.get(claim.meta.uid) != record.attempt

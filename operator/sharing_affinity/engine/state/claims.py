@@ -88,8 +88,13 @@ class ClaimTracker:
             touched = frozenset()
             if assumption is None:
                 touched = freed = self._hold(claim)
-            if before is not None and before.allocation is not None:
+            if (node := _released_from(claim)) is not None:
+                if before is None or before.allocation is not None or before.record != claim.record:
+                    self._pods.note_given_way(claim, node, now)
+            elif before is not None and before.allocation is not None:
                 self._pods.note_cleared(claim, before, now)
+            elif before is not None and claim.record is None and _released_from(before) is not None:
+                self._pods.node_backoff.cleared.pop(uid, None)  # the leader has ended the cool-down
         given = self._pools.freed(freed) | self._pods.repin(claim.key)
         self._pods.note_idle(claim, now)
         changes |= self._pools.judge_drivers(self._pools.breaches.look_at(claim), now)
@@ -200,7 +205,7 @@ class ClaimTracker:
             claim = self._claims.get((write.namespace, write.name))
             if claim is not None and claim.meta.uid == write.uid and claim.allocation is None:
                 allocation = parse_allocation(write.allocation, write.name)
-                assumption = Assumption(claim.key, placement.pod, allocation, write.record)
+                assumption = Assumption(claim.key, placement.pod, allocation, write.record, write.guarded)
                 self._assumptions.assumed[write.uid] = assumption
                 self._hold(claim)
                 self._pods.repin(claim.key)
@@ -242,6 +247,10 @@ class ClaimTracker:
         )
         given = self._pools.freed(freed) | self._pods.repin(assumption.key) | {hints.claim(*assumption.key)}
         return Changes(given, self._pools.affinity_pools(d[:2] for d in freed))
+
+
+def _released_from(claim: Claim) -> str | None:
+    return claim.record.released_from if claim.record is not None else None
 
 
 def _strategy(claim: Claim) -> tuple[bool, str | None]:

@@ -189,6 +189,10 @@ class ClusterState:
     def scheduler_seen(self) -> float:
         return self._pods.scheduler_seen
 
+    def guards_all(self, now: float) -> bool:
+        """Whether allocations have to be able to give way, which costs kube-scheduler a write for each."""
+        return bool(self.surroundings.priority_classes) or self._pods.is_scheduler_behind(now)
+
     def soon(self, now: float) -> float:
         """When the devices that are settling now can be used, and cool-downs are over."""
         return now + max(self.options.cool_down, self.options.fence_settle)

@@ -27,6 +27,9 @@ from sharing_affinity.engine.types import Changes, Options, PodKey
 from sharing_affinity.nodes import Usage, static_reason
 from sharing_affinity.nodes.callbacks import weakly
 
+BEHIND: Final = 1.0
+"""Seconds in the queue of kube-scheduler from which it counts as behind."""
+
 
 class PodTracker:
     """Applies the events of pods, and follows the changes of their claims."""
@@ -56,6 +59,9 @@ class PodTracker:
         """Pods that kube-scheduler refused after their claims were allocated."""
         self.scheduler_seen = float("-inf")
         """When kube-scheduler last placed or refused a pod."""
+        self._scheduler_names = options.scheduler_names
+        self._queued: dict[PodKey, float] = {}
+        """Pods that wait only for their first turn in kube-scheduler, and since when. The oldest is first."""
         self.bare: dict[PodKey, float] = {}
         """Pods with a node and an unallocated claim, and since when."""
         self.asleep: dict[PodKey, None] = {}
@@ -78,6 +84,10 @@ class PodTracker:
         self.pods[pod.key] = pod = self._without_marks(pod)
         if pod.meta.deleting:
             self.terminating[pod.key] = None
+        if pod.node_name or pod.refusal or not self._is_in_scheduler_queue(pod):
+            self._queued.pop(pod.key, None)
+        else:
+            self._queued.setdefault(pod.key, now)
         for key in self._claim_keys(before) - self._claim_keys(pod) if before is not None else ():
             self._unlink(key, pod.key)
         for key in self._claim_keys(pod):
@@ -104,6 +114,14 @@ class PodTracker:
             given |= _moved(pod)
         return changes | Changes(frozenset(given))
 
+    def _is_in_scheduler_queue(self, pod: Pod) -> bool:
+        """Pods with claims or a group may wait for other objects."""
+        held_back = pod.claims or pod.group or pod.gates or pod.meta.deleting or pod.finished
+        return not held_back and pod.scheduler in self._scheduler_names
+
+    def is_scheduler_behind(self, now: float) -> bool:
+        return now >= next(iter(self._queued.values()), now) + BEHIND
+
     def _without_marks(self, pod: Pod) -> Pod:
         named = pod.nominated_node == marks.WAKING_NODE
         if not named and marks.WAKING_LABEL not in pod.labels:
@@ -124,6 +142,7 @@ class PodTracker:
         self.pending.drop(pod.key)
         self.wishes.pop(pod.key, None)
         self.bare.pop(pod.key, None)
+        self._queued.pop(pod.key, None)
         self.terminating.pop(pod.key, None)
         self.asleep.pop(pod.key, None)
         self.marked.pop(pod.key, None)
@@ -285,6 +304,14 @@ class PodTracker:
             misfit = pod.refusal is not None and pod.refusal.no_node and not pod.refusal.unallocated
             if pod.nominated_node != name and (misfit or not self.groups.is_stuck(pod)):
                 self.node_backoff.exclude(pod, name, now, briefly=briefly)
+
+    def note_given_way(self, claim: Claim, node: str, now: float) -> None:
+        """A claim lost its allocation to a pod of higher priority. Nothing speaks against the node."""
+        pods = self.waiting_pods(claim)
+        for pod in pods:
+            self.tried.pop(pod.key, None)
+        uids = frozenset(pod.meta.uid for pod in pods)
+        self.node_backoff.give_way(claim.meta.uid, node, uids, now, claim.meta.resource_version)
 
     def live_pods(self, claim: Claim) -> list[Pod]:
         """The pods that reference a claim and have not ended."""

@@ -1,4 +1,4 @@
-"""What a pod has to do with other pods: namespaces, Services, PodDisruptionBudgets, and headcounts."""
+"""What a pod has to do with other pods: namespaces, Services, budgets, priorities, and headcounts."""
 
 from __future__ import annotations
 
@@ -9,9 +9,11 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.surroundings import (
     DisruptionBudget,
     Namespace,
+    PriorityClass,
     Service,
     parse_disruption_budget,
     parse_namespace,
+    parse_priority_class,
     parse_service,
 )
 from sharing_affinity.engine import hints
@@ -82,6 +84,8 @@ class SurroundingsTracker:
         self._namespaces: dict[str, Mapping[str, str]] = {}
         self.services: Selecting[Service] = Selecting()
         self.budgets = Budgets()
+        self.priority_classes: set[str] = set()
+        """Without those that every cluster has. Only these may have names with the prefix ``system-``."""
         self.shunned = nodes.shunned
         self.census = Census(usage, nodes.nodes, self._namespaces)
         usage.followers.append(weakly(self.census.pod_counted))
@@ -92,7 +96,17 @@ class SurroundingsTracker:
             "Namespace": Route(parse_namespace, self._apply_namespace, self._remove_namespace),
             "Service": Route(parse_service, self.services.apply, self.services.remove),
             "PodDisruptionBudget": Route(parse_disruption_budget, self.budgets.apply, self.budgets.remove),
+            "PriorityClass": Route(parse_priority_class, self._apply_priority, self._remove_priority),
         }
+
+    def _apply_priority(self, view: PriorityClass, _now: float) -> Changes:
+        if not view.meta.name.startswith("system-"):
+            self.priority_classes.add(view.meta.name)
+        return Changes()
+
+    def _remove_priority(self, key: tuple[str, str], _now: float) -> Changes:
+        self.priority_classes.discard(key[1])
+        return Changes()
 
     def _apply_namespace(self, namespace: Namespace, _now: float) -> Changes:
         name = namespace.meta.name

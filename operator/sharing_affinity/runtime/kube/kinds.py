@@ -103,6 +103,7 @@ EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
 NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
 SERVICES: Final = Kind("Service", "v1", "services", namespaced=True)
 BUDGETS: Final = Kind("PodDisruptionBudget", "policy/v1", "poddisruptionbudgets", namespaced=True)
+PRIORITIES: Final = Kind("PriorityClass", "scheduling.k8s.io/v1", "priorityclasses")
 POD_GROUPS: Final = Kind(
     "PodGroup",
     "scheduling.k8s.io/v1beta1",
@@ -119,8 +120,8 @@ STORAGE: Final = (
     Kind("VolumeAttachment", "storage.k8s.io/v1", "volumeattachments"),
 )
 
-#: The kinds that only improve the choice of a node, or bring more nodes.
-ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, POD_GROUPS, *STORAGE, NODE_GROUPS)
+#: The kinds that only improve the choice of a node or the order of pods, or bring more nodes.
+ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, PRIORITIES, POD_GROUPS, *STORAGE, NODE_GROUPS)
 
 #: The kinds that the engine needs.
 ESSENTIAL: Final = (

@@ -80,8 +80,10 @@ class ClaimWrites:
         self._start(self._place(placed, decision, priority, needed, written))
 
     def withdraw(self, uids: Iterable[str]) -> None:
-        """Write nothing more to these claims: kube-scheduler allocates their devices now."""
-        self._withdrawn.update(self._written[uid] for uid in uids if uid in self._written)
+        """Write nothing more to these claims: their devices go to kube-scheduler, or to another pod."""
+        for uid in filter(self._written.__contains__, uids):
+            self._withdrawn.add(self._written[uid])
+            self._writer.hurry(uid)
 
     def release(self, release: Release) -> None:
         """Free an allocation that nobody uses."""

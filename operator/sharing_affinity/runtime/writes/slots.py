@@ -22,22 +22,31 @@ class Slots:
         self._others: _Lane = []
         self._lanes = [self._allocations, self._others]
         """The heaps of waiting requests. The first one has the next turn."""
+        self._named: dict[str, asyncio.Future[None]] = {}
+
+    def hurry(self, name: str) -> None:
+        """Move a waiting request to the front of the other requests."""
+        if (turn := self._named.get(name)) is not None:
+            heapq.heappush(self._others, (-1, next(self._serial), turn))
 
     @asynccontextmanager
-    async def take(self, priority: int | None = None) -> AsyncIterator[None]:
-        """Hold a slot. Only an allocation has a ``priority``."""
+    async def take(self, priority: int | None = None, name: str = "") -> AsyncIterator[None]:
+        """Hold a slot. Only an allocation has a ``priority``, and the ``name`` of its claim."""
         if self._free:
             self._free -= 1
         else:
             turn = asyncio.get_running_loop().create_future()
             lane = self._others if priority is None else self._allocations
             heapq.heappush(lane, (-(priority or 0), next(self._serial), turn))
+            self._named[name] = turn
             try:
                 await turn
             except asyncio.CancelledError:
                 if not turn.cancelled():  # it got the slot just before
                     self._pass_on()
                 raise
+            finally:
+                self._named.pop(name, None)
         try:
             yield
         finally:
@@ -45,7 +54,7 @@ class Slots:
 
     def _pass_on(self) -> None:
         while lane := self._lanes[0] or self._lanes[1]:
-            if not (turn := heapq.heappop(lane)[2]).cancelled():
+            if not (turn := heapq.heappop(lane)[2]).done():
                 turn.set_result(None)
                 if lane is self._lanes[0]:
                     self._lanes.reverse()

@@ -30,8 +30,8 @@ from weakref import WeakValueDictionary
 import structlog
 
 from sharing_affinity.api import marks, names, quantity
+from sharing_affinity.api import record as records
 from sharing_affinity.api.decoding import decode
-from sharing_affinity.api.record import encode
 from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime.kube import wire
 from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
@@ -78,17 +78,24 @@ class Writer:
         self._concurrency, self._timeout = concurrency, timeout
         self._slots: WeakValueDictionary[str, Slots] = WeakValueDictionary()
 
-    def _slot(self, namespace: str, priority: int | None = None) -> AbstractAsyncContextManager[None]:
+    def _slot(
+        self, namespace: str, priority: int | None = None, uid: str = ""
+    ) -> AbstractAsyncContextManager[None]:
         if (slots := self._slots.get(namespace)) is None:
             slots = self._slots[namespace] = Slots(self._concurrency)
-        return slots.take(priority)
+        return slots.take(priority, uid)
+
+    def hurry(self, uid: str) -> None:
+        """Let a write that is no longer wanted end soon. Until then, its devices count as held."""
+        for slots in self._slots.values():
+            slots.hurry(uid)
 
     async def write(
         self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True, priority: int = 0
     ) -> Result:
         """Write an allocation, as long as it is ``wanted``. ``priority`` is that of its pod."""
         attempt = self._new_id()
-        async with self._slot(order.namespace, priority):
+        async with self._slot(order.namespace, priority, order.uid):
             return replace(await self._write(order, attempt, wanted), attempt=attempt)
 
     async def _write(self, order: ClaimWrite, attempt: str, wanted: Callable[[], bool]) -> Result:
@@ -189,7 +196,7 @@ class Writer:
 
     async def release(self, order: Release) -> Result:
         """Take the next step to free an allocation: remove the reservation, or else the allocation, the
-        record and the finalizer."""
+        record and the finalizer. An allocation that gives way is cleared at once, and keeps its record."""
         async with self._slot(order.namespace):
             try:
                 return await self._release(order)
@@ -209,19 +216,32 @@ class Writer:
         if found["metadata"]["resourceVersion"] != order.resource_version or not status.get("allocation"):
             return Result(order.uid, Outcome.CONFLICT, "the claim has changed")
         reservations = status.pop("reservedFor", None) or []
-        if any(entry["uid"] not in order.pods for entry in reservations):
+        gives_way, guarded = order.node is not None, bool(marks.stood_for(reservations))
+        if not guarded and (gives_way or any(entry["uid"] not in order.pods for entry in reservations)):
             return Result(order.uid, Outcome.CONFLICT, "the claim is in use")
         # Read the pods after the claim: a later change of a pod also changes the claim, or finds it changed.
         for uid, name in order.pods.items():
             pods = await self._step(partial(self._pods_named, order.namespace, name))
-            if any(pod["metadata"]["uid"] == uid and may_be_bound(pod) for pod in pods):
-                return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
-        if not reservations:
+            for pod in (pod for pod in pods if pod["metadata"]["uid"] == uid):
+                if pod["spec"].get("nodeName") if gives_way else may_be_bound(pod):
+                    return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
+        if gives_way:
+            found = await self._step(partial(self._note_release, found, order))
+        if gives_way or not reservations:
             del status["allocation"]
         written = await self._step(lambda within: self._put_status({**found, "status": status}, within))
         if not reservations:
             await self._remove_record(written)
-        return Result(order.uid, Outcome.WRITTEN, "reservation removed" if reservations else "")
+        return Result(order.uid, Outcome.WRITTEN, "reservation removed" if "allocation" in status else "")
+
+    async def _note_release(self, claim: Mapping[str, Any], order: Release, within: float) -> Any:
+        """Add the node to the record first, so that no later leader misses the cool-down."""
+        meta = claim["metadata"]
+        stored = records.decode((meta.get("annotations") or {}).get(names.RECORD_ANNOTATION, ""))
+        noted = replace(stored or records.Record("", "", ()), released_from=order.node)
+        annotations = {names.RECORD_ANNOTATION: records.encode(noted)}
+        identity = (order.namespace, order.name, order.uid, order.resource_version)
+        return await self._change_metadata(*identity, annotations, list(meta.get("finalizers") or ()), within)
 
     async def _judge(self, order: ClaimWrite, stored: Mapping[str, Any]) -> Result:
         """Compare the stored allocation with the one that was sent."""
@@ -245,7 +265,7 @@ class Writer:
         return Result(order.uid, Outcome.DROPPED, message, version)
 
     async def _prepare(self, order: ClaimWrite, attempt: str, within: float) -> Any:
-        record = encode(order.record.with_attempt(attempt))
+        record = records.encode(order.record.with_attempt(attempt))
         return await self._change_metadata(
             order.namespace,
             order.name,
@@ -375,7 +395,7 @@ class Writer:
             if within <= 0:
                 raise _Ended(Outcome.NO_LEASE, "the lease does not cover a write now")
             if not wanted():
-                why = "the devices were given back to kube-scheduler, or another replica has led since"
+                why = "the devices went to kube-scheduler or another pod, or another replica has led since"
                 raise _Ended(Outcome.RETRY, why)
             try:
                 return await send(within)

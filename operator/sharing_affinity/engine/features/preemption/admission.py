@@ -9,7 +9,7 @@
 5. Nobody is evicted for a pod that gets a device in a moment anyway.
 6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
    it can only close.
-7. Evictions come before closing.
+7. Unbound pods give way first (:mod:`giving_way`). Then come evictions, and then closing.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from typing import Final, TypeVar
 from sharing_affinity.api import Pod
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.holders import Allowance, has_evicted
 from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
 from sharing_affinity.engine.features.preemption.planner import (
@@ -48,8 +49,8 @@ OUTRANKED: Final = "a pod of higher priority has taken the place"
 
 
 class Admission:
-    def __init__(self, plans: Plans, placer: Placer) -> None:
-        self._state, self.placer, self.plans = plans.state, placer, plans
+    def __init__(self, plans: Plans, placer: Placer, giving_way: GivingWay) -> None:
+        self._state, self.placer, self.plans, self.giving_way = plans.state, placer, plans, giving_way
         self._queued: dict[PodKey, dict[str, Search]] = {}
         """The pods to plan for, with the searches that have begun."""
         self._order: list[tuple[int, str, PodKey]] = []
@@ -112,7 +113,7 @@ class Admission:
         return self.placer.attempt(key, now, checked, soon)
 
     def step(self, now: float) -> Changes | None:
-        """Take a step of planning for the next pod. None: evaluations have to be made first."""
+        """Take a step of planning for the next pod. None: other work has to be done first."""
         state = self._state
         if not self._order:
             # A plan has ended. It may have had the device or share that a pod needs.
@@ -120,8 +121,12 @@ class Admission:
             for key in filter(state.pending.__contains__, keys):
                 self.offer(state.pods[key])
             return Changes()
+        if self.giving_way.is_searching_for(self._order[0][2]):
+            return None
         key = (place := heapq.heappop(self._order))[2]
         searches = self._queued.pop(key)  # after an error, the pod waits for its next refusal
+        if self.giving_way.is_at_work_for(key):
+            return Changes()
         try:
             proposal = self.attempt(key, now, partial(self._plan, searches))
         except (UnfinishedError, NotReady) as reason:

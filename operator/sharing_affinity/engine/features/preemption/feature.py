@@ -9,6 +9,7 @@ from math import inf
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.outlook import outlook
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
@@ -21,9 +22,9 @@ from sharing_affinity.engine.workloads.objects import service_of
 
 
 class Preemption(Feature):
-    def __init__(self, state: ClusterState, placer: Placer) -> None:
+    def __init__(self, state: ClusterState, placer: Placer, giving_way: GivingWay) -> None:
         self._state, self.plans = state, Plans(state)
-        self.admission = Admission(self.plans, placer)
+        self.admission = Admission(self.plans, placer, giving_way)
         self._supervisor = Supervisor(self.admission, Execution)
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:

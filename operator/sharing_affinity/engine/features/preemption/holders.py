@@ -56,7 +56,7 @@ def _holder(state: ClusterState, claim: Claim, evicted: Collection[str]) -> Hold
     uids = {claim.owner_pod, *(pod.meta.uid for pod in users)}
     # An allocation that was never reserved is released by nobody.
     has_consumer = bool(users or claim.reserved_for)
-    known = has_consumer and all(uid in uids or uid in evicted for uid in claim.reserved_for)
+    known = has_consumer and all(uid in uids or uid in evicted for uid in claim.consumers)
     return Holder(claim, live, leaving, known)
 
 

@@ -109,13 +109,16 @@ class Planner:
     def _cost(
         self, devices: Collection[DeviceId], victims: Iterable[Pod] = (), preempted: Victims = _NOBODY
     ) -> Cost:
-        """It is worst to take the devices or the room for which pods were evicted already."""
+        """It is worst to take the devices or the room for which pods were evicted already. Unbound pods count
+        last."""
         table = self._state.reservations
         on_counters = (one for device in devices for _, one in table.on_counters_of(device))
         rivals = chain(filter(None, map(self._plans.by_device.get, devices)), on_counters)
         robs = any(rival.victims and rival.pod != self._pod.key for rival in rivals)
         robs = robs or any(map(table.awaits_victims, preempted.pods))
-        return robs, *ranked((*victims, *preempted.pods), preempted.violations).harm
+        hit = (*victims, *preempted.pods)
+        bound = ranked((pod for pod in hit if pod.node_name), preempted.violations)
+        return robs, *bound.harm, *ranked(pod for pod in hit if not pod.node_name).harm
 
     def _try(self, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()) -> Outcome | None:
         found = without(self._attempt, node, holders, victims)

@@ -192,7 +192,9 @@ class Supervisor:
         ending = self._check(plan, execution, now, outranked=outranked)
         if ending is None and victims and not plan.problem and self._may_start(plan, victims):
             plan.sent_at, plan.evict_at = now, now + REPEAT
-            orders.append(self._evictions(plan, victims))
+            if not plan.content.replicas:
+                victims = self._admission.giving_way.spare_victims(plan.waiter, victims, now)
+            orders += [self._evictions(plan, victims)] if victims else []
         execution.follow()
         return ending
 

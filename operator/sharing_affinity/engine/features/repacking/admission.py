@@ -11,6 +11,7 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.planner import (
     NODES,
     Option,
@@ -47,8 +48,8 @@ class _UnreadError(Exception):
 class RepackAdmission(Admission):
     plans: RepackPlans
 
-    def __init__(self, plans: RepackPlans, placer: Placer) -> None:
-        super().__init__(plans, placer)
+    def __init__(self, plans: RepackPlans, placer: Placer, giving_way: GivingWay) -> None:
+        super().__init__(plans, placer, giving_way)
         self._began: dict[PodKey, float] = {}
         self._reading: dict[PodKey, dict[str, Search]] = {}
         self._reads = 0

@@ -11,6 +11,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.feature import Preemption
+from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.plans import Plan
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
 from sharing_affinity.engine.features.repacking.admission import RepackAdmission
@@ -30,9 +31,9 @@ def _execution(admission: Admission, plan: Plan, now: float) -> Execution:
 class Repacking(Preemption):
     plans: RepackPlans
 
-    def __init__(self, state: ClusterState, placer: Placer) -> None:
+    def __init__(self, state: ClusterState, placer: Placer, giving_way: GivingWay) -> None:
         self._state, self.plans = state, RepackPlans(state)
-        self.admission = RepackAdmission(self.plans, placer)
+        self.admission = RepackAdmission(self.plans, placer, giving_way)
         self._supervisor = Supervisor(self.admission, _execution)
 
     def new_leader(self, now: float) -> None:

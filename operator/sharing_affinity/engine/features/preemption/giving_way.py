@@ -1,0 +1,287 @@
+"""Takes allocations from unbound pods for a pod of higher priority. This is always on, and evicts nobody.
+
+An allocation can be taken while a guard is its only consumer (:mod:`follow_ups`). kube-scheduler then has to
+write the claim before it binds a pod. Both writes are for one resourceVersion, so only one of them succeeds.
+
+1. A refused pod searches the nodes in spare time, before any plan is made for it (:mod:`unbound`).
+2. The devices are closed to lower priorities until the pod has them. That is not stored: a new leader decides
+   by priority, and searches again.
+3. If kube-scheduler is faster, the pod searches again.
+
+kube-scheduler may have chosen the old node for a pod that gave way. It would then reserve any new allocation,
+and bind the pod to the old node. So the claim can only return to that node, until a pod that got its devices
+later has been bound. By then kube-scheduler has seen the deallocation, and has sent its earlier requests:
+a bind that is still under way shows as a nomination.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Collection, Iterable
+from dataclasses import dataclass
+from functools import partial
+from math import inf
+from typing import Final
+
+from sharing_affinity.api import Claim, KeyMap, Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.features.preemption import unbound
+from sharing_affinity.engine.features.preemption.plans import rank
+from sharing_affinity.engine.features.preemption.unbound import Room
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.queue.backoff import Backoff
+from sharing_affinity.engine.reservations.table import Reservation
+from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.types import Changes, Notice, PodKey, Release, Unplaced
+from sharing_affinity.locks import DeviceId
+
+DEADLINE: Final = 30.0
+"""Seconds for which devices stay closed if the allocations cannot be cleared."""
+FIRST_PAUSE: Final = 1.0
+DOUBLINGS: Final = 5
+"""The pause after an attempt that has cost something in vain, and how often it doubles."""
+TRIES: Final = 3
+"""Failed attempts after which plans no longer wait."""
+_WHY: Final = "a pod of higher priority needs the device"
+
+
+@dataclass(eq=False)
+class Precedence(Reservation):
+    """The room that ``waiter`` gets. It has no devices if a plan has closed them."""
+
+    waiter: Pod
+    room: Room
+    held: dict[str, tuple[DeviceId, ...]]
+    """The devices of each claim, by UID."""
+    deadline: float
+    is_free: bool = False
+
+    def __post_init__(self) -> None:
+        self.owner, self.priority = Ref("Pod", *self.waiter.key), self.waiter.priority
+        self.devices = self.room.devices
+
+    def finding(self) -> Finding:
+        return Cause.KEPT_OUT(values=f"pod {'/'.join(self.waiter.key)} waits for it")
+
+    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+        return self.counts_for(view)
+
+    def counts_for(self, view: View) -> bool:
+        return view.pod.priority < self.priority
+
+
+class GivingWay(Feature):
+    def __init__(self, state: ClusterState, placer: Placer) -> None:
+        self._state, self._placer = state, placer
+        self.by_pod: dict[PodKey, Precedence] = {}
+        self._queued: dict[PodKey, dict[str, list[Claim]] | None] = {}
+        """The pods to search for, with the nodes that are left once the search has begun."""
+        self._order: list[tuple[int, str, PodKey]] = []
+        self._later: dict[PodKey, float] = {}
+        """The pods that search again at a time, or when another pod's turn on their nodes has ended."""
+        self._backoff: Backoff[PodKey] = Backoff()
+        self._witnesses: dict[PodKey, int] = {}
+        self._passed: dict[str, int] = {}
+        """`NodeBackoff.given_way` when each unbound pod was placed, and by scheduler that of bound pods."""
+
+    # --- searching ---
+
+    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        if self._has_guards(now) and not (pod.group or pod.node_name):
+            self._offer(pod)
+        return refusal
+
+    def _has_guards(self, now: float) -> bool:
+        state = self._state
+        return bool(state.guarded or (state.assumed and state.guards_all(now)))
+
+    def _offer(self, pod: Pod) -> None:
+        if pod.key not in self._queued and pod.key not in self.by_pod:
+            self._queued[pod.key] = None
+            heapq.heappush(self._order, rank(pod))
+
+    def claim_releasing(self, claim: Claim, now: float) -> None:
+        state, uid = self._state, claim.meta.uid
+        if claim.only_guarded and claim.record is not None and claim.record.released_from is not None:
+            message = f"claim {claim.meta.name} was deallocated before the pod had a node: {_WHY}"
+            for pod in state.waiting_pods(claim):
+                state.notices.append(Notice(NoticeReason.GAVE_WAY, "Pod", *pod.key, message, pod.meta.uid))
+        for device in state.ledger.devices_of(uid) if self._has_guards(now) else ():
+            others = [(h.namespace, h.claim) for h in state.ledger.occupancy(device).holds if h.uid != uid]
+            if others and all(c and unbound.is_revocable(state, c) for c in map(state.claims.get, others)):
+                state.pending.happened([hints.unlocked(device[0])])  # as good as clean for a higher priority
+
+    def spare_time(self, now: float, more: Callable[[], bool]) -> None:
+        self._end_cool_downs(now)
+        self._review(now)
+        while self._order and not self._state.holders.unextracted and more():
+            key = (place := heapq.heappop(self._order))[2]
+            left = self._queued.pop(key)  # after an error, the pod waits for its next refusal
+            if now < (pause := self._backoff[key].until):
+                self._later[key] = pause
+                continue
+            try:
+                left = self._placer.attempt(key, now, partial(self._step, left))
+            except NotReady:
+                self._queued[key] = None
+                heapq.heappush(self._order, place)
+                return
+            if left:
+                self._queued[key] = left
+                heapq.heappush(self._order, place)
+
+    def _step(self, left: dict[str, list[Claim]] | None, attempt: Attempt) -> dict[str, list[Claim]]:
+        """Try the next node. Returns the others."""
+        state, pod = self._state, attempt.pod
+        if not (left := unbound.by_node(attempt) if left is None else left):
+            return {}
+        found = left.pop(name := next(iter(left)))
+        claims = filter(None, (state.claims.get(claim.key) for claim in found))
+        others = [one for one in self.by_pod.values() if one.room.node == name]
+        taken = {uid for one in others for uid in one.held}
+        room = unbound.room_on(attempt, state.nodes[name], claims, taken) if name in state.nodes else None
+        if room is None:
+            if others:
+                self._later[pod.key] = inf
+            return left
+        if room.holders:
+            self._begin(pod, room, attempt.now)
+        else:
+            self._later[pod.key] = self._fail(pod.key, attempt.now)  # it fits, unless its turn says otherwise
+            state.pending.put(pod)
+        return {}
+
+    def is_at_work_for(self, key: PodKey) -> bool:
+        """Check whether a plan for a pod has to wait. After that, the pod is refused again."""
+        is_paused = key in self._later and self._backoff[key].failures < TRIES
+        return key in self.by_pod or is_paused
+
+    def is_searching_for(self, key: PodKey) -> bool:
+        return key in self._queued
+
+    def outlook(self, attempt: Attempt) -> Finding | None:
+        """Say who gives way to a refused pod, or would. Raises `Abort` and `NotReady`."""
+        if (found := self.by_pod.get(attempt.pod.key)) is not None and found.devices:
+            return Cause.AWAITS_UNBOUND(claims=len(found.held), node=found.room.node)
+        for name, claims in unbound.by_node(attempt).items() if not attempt.pod.group else ():
+            node = self._state.nodes.get(name)
+            if node is not None and (room := unbound.room_on(attempt, node, claims)) and room.holders:
+                return Cause.AWAITS_UNBOUND(claims=len(room.holders), node=name)
+        return None
+
+    # --- taking ---
+
+    def spare_victims(self, waiter: Pod, victims: Iterable[Pod], now: float) -> list[Pod]:
+        """Let the victims of a plan give way that can. Returns those that have to be evicted."""
+        state, holders, evicted = self._state, [], []
+        for pod in victims:
+            held = [claim for claim in state.claims_of(pod) if state.allocation_of(claim) is not None]
+            if len(found := unbound.yielding(state, held, waiter)) == len(held):
+                holders += found
+            else:
+                evicted.append(pod)
+        if holders and waiter.key not in self.by_pod:
+            self._begin(waiter, Room("", tuple(holders), ()), now)
+        return evicted
+
+    def _begin(self, pod: Pod, room: Room, now: float) -> None:
+        state, uids = self._state, (holder.claim.meta.uid for holder in room.holders)
+        held = {uid: state.ledger.devices_of(uid) for uid in uids}
+        self.by_pod[pod.key] = precedence = Precedence(pod, room, held, now + DEADLINE)
+        self._later.pop(pod.key, None)
+        state.reservations.add(precedence)
+        state.withdrawn += filter(state.assumed.__contains__, held)
+
+    def releases(self, now: float) -> list[Release]:
+        """List the allocations to clear."""
+        self._review(now)
+        state, found = self._state, {}
+        for claim in (claim for one in self.by_pod.values() for claim in self._remaining(one)):
+            if (allocation := claim.allocation) is not None:
+                meta, pods = claim.meta, {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
+                identity = (*meta.key, meta.uid, meta.resource_version)
+                found[meta.uid] = Release(*identity, _WHY, pods, node=allocation.node or "")
+        return list(found.values())
+
+    def _remaining(self, precedence: Precedence) -> list[Claim]:
+        """List the claims that have not given way yet. One that has may hold other devices by now."""
+        state, claims = self._state, (holder.claim for holder in precedence.room.holders)
+        left = (c for c in claims if state.ledger.devices_of(c.meta.uid) == precedence.held[c.meta.uid] != ())
+        return [state.claims[claim.key] for claim in left]
+
+    def _review(self, now: float) -> None:
+        state = self._state
+        for key, one in list(self.by_pod.items()):
+            claims = self._remaining(one)
+            # The lost write of a withdrawn allocation is settled in a moment.
+            can_go = [claim for claim in claims if claim.allocation is not None]
+            if len(unbound.yielding(state, can_go, one.waiter)) < len(can_go) or not (claims or one.devices):
+                self._end(one, retry_at=now)
+            elif now >= one.deadline or (one.is_free and state.pending.answer(key) is not None):
+                self._end(one, retry_at=self._fail(key, now))
+            elif not claims and not one.is_free:
+                one.is_free = True
+                state.pending.put(state.pods[key])  # without a back-off
+        for key in [key for key, due in self._later.items() if due <= now]:
+            del self._later[key]
+            if key in state.pending and not state.is_served(state.pods[key]):
+                state.pending.put(state.pods[key])
+                self._offer(state.pods[key])
+
+    def _fail(self, key: PodKey, now: float) -> float:
+        return self._backoff.begin(key, FIRST_PAUSE, DOUBLINGS, now)
+
+    def _end(self, precedence: Precedence, retry_at: float | None = None) -> None:
+        state, key = self._state, precedence.waiter.key
+        state.reservations.remove(self.by_pod.pop(key))
+        state.note(Changes(state.freed(precedence.devices)))
+        self._later |= {other: -inf for other, due in self._later.items() if due == inf}
+        if retry_at is not None and precedence.devices:
+            self._later[key] = retry_at
+
+    def placed(self, pod: Pod, now: float) -> None:
+        if self.by_pod and pod.key in self.by_pod:
+            self._end(self.by_pod[pod.key])
+        if self._state.node_backoff.cleared and not pod.node_name:
+            self._witnesses[pod.key] = self._state.node_backoff.given_way
+
+    def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        if before is None or not (self.by_pod or self._witnesses or self._backoff or self._later):
+            return
+        is_same = pod is not None and pod.meta.uid == before.meta.uid
+        if pod is not None and is_same and not (pod.node_name or pod.meta.deleting or pod.finished):
+            return
+        if before.key in self.by_pod:
+            self._end(self.by_pod[before.key])
+        self._backoff.pop(before.key, None)
+        self._later.pop(before.key, None)
+        serial = self._witnesses.pop(before.key, 0)
+        if serial and pod is not None and is_same and pod.node_name:
+            self._passed[pod.scheduler] = max(serial, self._passed.get(pod.scheduler, 0))
+
+    def _end_cool_downs(self, now: float) -> None:
+        state = self._state
+        for uid, cleared in list(state.node_backoff.cleared.items()):
+            if not cleared.serial or (key := state.open_records.get(uid)) is None:
+                continue
+            pods = state.waiting_pods(state.claims[key])
+            if now >= cleared.until or all(
+                self._passed.get(pod.scheduler, 0) >= cleared.serial and not pod.nominated_node
+                for pod in pods
+            ):
+                del state.node_backoff.cleared[uid]
+                state.pending.happened([hints.claim(*key)])
+
+    def new_leader(self, now: float) -> None:
+        for precedence in list(self.by_pod.values()):
+            self._end(precedence)
+
+    def is_busy(self) -> bool:
+        return bool(self._order or self.by_pod or self._later)

@@ -1,0 +1,98 @@
+"""Finds the unbound pods of lower priority whose devices a refused pod can have."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable
+from itertools import chain
+from typing import NamedTuple
+
+from sharing_affinity.api import Claim, Node, Pod
+from sharing_affinity.engine.features.preemption.holders import Holder
+from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of, without
+from sharing_affinity.engine.features.preemption.plans import rank
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.workloads.objects import service_of
+from sharing_affinity.locks import DeviceId
+
+
+class Room(NamedTuple):
+    """What a pod gets on ``node`` without these holders. ``devices`` include theirs."""
+
+    node: str
+    holders: tuple[Holder, ...]
+    devices: tuple[DeviceId, ...]
+
+
+def is_revocable(state: ClusterState, claim: Claim) -> bool:
+    """Check that kube-scheduler has to write a claim before it binds a pod, or will have to."""
+    if (assumption := state.assumed.get(claim.meta.uid)) is not None:
+        return assumption.guarded and not assumption.doubtful
+    return claim.only_guarded
+
+
+def yielding(state: ClusterState, claims: Iterable[Claim], waiter: Pod) -> list[Holder]:
+    """Select the claims that give way to a pod."""
+    table = state.reservations
+    moved = {one.owner for one in table.with_places}
+
+    def stays(pod: Pod) -> bool:
+        has_cost_others = table.awaits_victims(pod) or (moved and service_of(pod) in moved)
+        return bool(pod.priority >= waiter.priority or pod.node_name or pod.group or has_cost_others)
+
+    found = []
+    for claim in (
+        one for one in claims if is_revocable(state, one) and state.ledger.devices_of(one.meta.uid)
+    ):
+        pods = state.live_pods(claim)
+        if pods and not any(map(stays, pods)):
+            found.append(Holder(claim, tuple(pods), (), known=True))
+    return found
+
+
+def by_node(attempt: Attempt) -> dict[str, list[Claim]]:
+    """Find the claims that give way on each node that a pod can use. The least important come first."""
+    state = attempt.state
+    keys = dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values())))
+    holders = yielding(state, filter(None, map(state.claims.get, keys)), attempt.pod)
+    found: dict[str | None, list[Claim]] = {}
+    for holder in sorted(holders, key=_importance, reverse=True):
+        if (allocation := state.allocation_of(holder.claim)) is not None:
+            found.setdefault(allocation.node, []).append(holder.claim)
+    if not found:
+        return {}
+    choice, remote = choose(state, attempt.reader, attempt.pod_claims), found.pop(None, [])
+    allowed = set[str]().union(*choice.matching)
+    names = dict.fromkeys((*filter(None, found), *(sorted(allowed) if remote else ())))
+    usable = (name for name in names if name in allowed and (choice.only is None or name in choice.only))
+    return {name: [*found.get(name, ()), *remote] for name in usable}
+
+
+def room_on(attempt: Attempt, node: Node, claims: Iterable[Claim], taken: Container[str] = ()) -> Room | None:
+    """Find the fewest holders to give way, as kube-scheduler finds victims: all leave, and then as many as
+    possible return, the most important first. The ``taken`` claims give way to others. Raises `Abort`."""
+    if attempt.fixed(node) is not None:
+        return None
+    units: dict[frozenset[str], list[Holder]] = {}
+    holders = yielding(attempt.state, (one for one in claims if one.meta.uid not in taken), attempt.pod)
+    for holder in sorted(holders, key=_importance):
+        units.setdefault(frozenset(pod.meta.uid for pod in holder.pods), []).append(holder)
+
+    def play(gone: Iterable[frozenset[str]]) -> Outcome | None:
+        return without(attempt, node, chain.from_iterable(units[one] for one in gone))
+
+    leaving = list(units)
+    if not leaving or (outcome := play(leaving)) is None:
+        return None
+    for unit in units:
+        fewer = [one for one in leaving if one != unit]
+        if (smaller := play(fewer)) is not None and smaller.costs_no_more(outcome):
+            leaving, outcome = fewer, smaller
+    holders = [holder for one in leaving for holder in units[one]]
+    held = (attempt.state.ledger.devices_of(holder.claim.meta.uid) for holder in holders)
+    return Room(node.name, tuple(holders), tuple(sorted(devices_of(outcome.solution).union(*held))))
+
+
+def _importance(holder: Holder) -> tuple[int, str, tuple[str, str]]:
+    return min(map(rank, holder.pods))

@@ -1,0 +1,357 @@
+"""An allocation without a node gives way to a more important pod, while kube-scheduler is behind."""
+
+from random import Random
+
+import pytest
+from harness import objects as o
+from harness.bounds import OTHER, Bounded, bounded
+from harness.lagging import Lagging, priority_class
+from harness.rollouts import Rolling, nodes
+from harness.volumes import HOST
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.features.preemption.giving_way import DEADLINE
+
+NOT_THERE = "0/2 nodes are available: 1 resourceclaim not available on the node, 1 no."
+
+
+class Behind(Lagging, Rolling):
+    def __init__(self, *raws, **options):
+        super().__init__(*raws, **options)
+        self.fall_behind()
+
+    def queue(self, prefix, count, subnet="a", priority=0, **spec):
+        for number in range(count):
+            assert self.start(f"{prefix}{number}", subnet, priority, **spec)
+
+    def running(self, prefix, count, subnet="a", priority=0, **spec):
+        self.queue(prefix, count, subnet, priority, **spec)
+        for number in range(count):
+            self.schedule(f"{prefix}{number}")
+
+    def node_of(self, pod):
+        allocation = self.claims_of(pod)[0].get("status", {}).get("allocation")
+        return allocation["devices"]["results"][0]["pool"] if allocation else ""
+
+
+def on(node):
+    return {"nodeSelector": {HOST: node}}
+
+
+@pytest.mark.parametrize(("name", "guarded"), [("", False), ("system-node-critical", False), ("high", True)])
+def test_only_a_cluster_with_priorities_pays_for_a_guard(name, guarded):
+    world = Rolling(*nodes("n1"), *([priority_class(name)] if name else []))
+    assert world.assume("pod", "a").writes[0].guarded is guarded
+
+
+@pytest.mark.parametrize(
+    ("spec", "guarded"),
+    [({}, True), ({"nodeName": "n1"}, False), ({"schedulerName": "other"}, False)],
+    ids=["queued", "bound", "of another scheduler"],
+)
+def test_so_does_a_cluster_whose_scheduler_is_behind(spec, guarded):
+    world = Rolling(*nodes("n1"), o.pod("plain", resourceClaims=[], **spec))
+    world.now += 5.0
+    assert world.assume("pod", "a").writes[0].guarded is guarded
+    world.gone("Pod", "plain", "default")
+    assert not world.assume("next", "a").writes[0].guarded
+
+
+@pytest.mark.parametrize("mode", ["off", "close", "evict"])
+@pytest.mark.parametrize(("subnet", "losers"), [("a", 1), ("w", 4)], ids=["same value", "other value"])
+def test_the_fewest_and_youngest_give_way_at_once(mode, subnet, losers):
+    world = Behind(*nodes("n1", "n2"), mode=mode)
+    world.queue("old", 4, **on("n1"))
+    world.queue("young", 4, **on("n2"))
+    assert world.start("urgent", subnet, 100)
+    assert world.gave_way() == [f"young{number}" for number in range(4 - losers, 4)]
+    assert world.evicted == []
+    assert "urgent" not in {one.owner.name for one in world.engine.reservations(world.now)}
+
+
+def test_a_pod_that_never_preempts_goes_first_too():
+    world = Behind()
+    world.queue("low", 4)
+    assert world.start("urgent", "w", 100, preemptionPolicy="Never")
+
+
+@pytest.mark.parametrize("why", ["equal priority", "kube-scheduler has reserved it", "a running holder"])
+def test_nothing_is_taken_in_vain(why):
+    world = Behind()
+    world.queue("low", 3, priority=100 if why == "equal priority" else 0)
+    if why != "equal priority":
+        (world.schedule if why == "a running holder" else world.reserve)("low0")
+    assert not world.start("urgent", "w", 100)
+    world.wait(120)
+    assert (world.gave_way(), world.devices("urgent")) == ([], [])
+
+
+def test_the_guard_stays_for_as_long_as_kube_scheduler_is_behind():
+    world = Behind()
+    world.queue("low", 2)
+    world.refuse_with("low0", "0/1 nodes are available: 1 cannot allocate all claims.")
+    world.wait(600)
+    assert world.start("urgent", "w", 100)
+
+
+def test_the_end_of_the_last_running_holder_lets_the_others_give_way():
+    world = Behind()
+    world.running("job", 1)
+    world.queue("low", 2)
+    assert not world.start("urgent", "w", 100)
+    world.wait(60)
+    world.end("job0")
+    assert world.devices("urgent")
+
+
+def test_the_pod_searches_again_if_kube_scheduler_is_faster():
+    world = Behind(*nodes("n1", "n2"), mode="evict")
+    world.queue("old", 4, **on("n1"))
+    world.queue("young", 4, **on("n2"))
+    world.releasing = False
+    assert not world.start("urgent", "w", 100)
+    world.schedule("young0")
+    world.releasing = True
+    world.run()
+    assert (world.node_of("urgent"), world.evicted) == ("n1", [])
+    assert world.gave_way() == [f"old{number}" for number in range(4)]
+
+
+def test_allocations_that_cannot_be_cleared_close_no_device_for_ever():
+    world = Behind()
+    world.queue("low", 2)
+    world.releasing = False
+    assert not world.start("urgent", "w", 100)
+    assert not world.start("further", "a")
+    assert world.engine.explain(("default", "urgent"), world.now).outlook.cause is Cause.AWAITS_UNBOUND
+    world.wait(DEADLINE + 2)
+    assert world.devices("further")
+
+
+def test_an_allocation_that_is_not_written_yet_is_withdrawn():
+    world = Behind()
+    world.writing = False
+    for number in range(4):
+        world.start(f"low{number}", "a")
+    world.writing = True
+    assert world.start("urgent", "w", 100)
+    assert world.engine.assumed() == ()
+
+
+def test_equally_important_pods_share_what_gives_way():
+    world = Behind(*nodes("n1", "n2"), mode="evict")
+    world.running("busy", 4, "b", **on("n2"))
+    world.queue("low", 4)
+    world.releasing = False
+    for number in range(3):
+        assert not world.start(f"urgent{number}", "a", 100, tolerations=[{"key": str(number)}])
+    world.releasing = True
+    world.wait(4)
+    assert [world.node_of(f"urgent{number}") for number in range(3)] == ["n1"] * 3
+    assert (world.gave_way(), world.evicted) == (["low1", "low2", "low3"], [])
+
+
+def test_the_loser_keeps_its_place_among_its_equals():
+    world = Behind()
+    world.queue("low", 4)
+    assert not world.start("later", "a")
+    assert world.start("urgent", "a", 100)
+    world.schedule("urgent")
+    world.end("urgent")
+    world.wait(12)
+    assert (world.devices("low3"), world.devices("later")) == (["eth1"], [])
+
+
+def test_devices_of_no_node_give_way():
+    pool = o.device_slice([o.device("link", "4")], pool="fabric", allNodes=True)
+    metadata = o.metadata_slice(pool="fabric")
+    metadata["spec"] = {**metadata["spec"], "nodeName": None, "allNodes": True}
+    world = Behind(o.node("n1"), o.node("n2"), pool, metadata)
+    world.queue("low", 2)
+    assert world.start("urgent", "w", 100) == ["link"]
+
+
+@pytest.mark.parametrize(("priority", "gives_way"), [(0, True), (100, False)])
+def test_a_shared_claim_has_the_priority_of_its_most_important_pod(priority, gives_way):
+    world = Behind()
+    world.show(o.claim("shared", "a"), o.pod("first", ["shared"]))
+    world.run()
+    world.show(o.pod("second", ["shared"], priority=priority))
+    assert bool(world.start("urgent", "w", 100)) is gives_way
+
+
+def loser_beside_a_free_node(**options):
+    """The loser fits on n2, to which it must not move while kube-scheduler may be binding it to n1."""
+    world = Behind(*nodes("n1"), **options)
+    world.queue("low", 1)
+    world.show(*nodes("n2"))
+    assert world.start("urgent", "w", 100, **on("n1"))
+    return world
+
+
+@pytest.mark.parametrize("new_process", [False, True])
+def test_the_loser_changes_its_node_only_after_a_later_pod_was_bound(new_process):
+    world = loser_beside_a_free_node()
+    world.wait(100)
+    if new_process:
+        world.fail_over()
+    world.wait(100)
+    assert world.node_of("low0") == ""
+    assert world.start("witness", "w")
+    world.wait(20)
+    assert world.node_of("low0") == ""
+    world.schedule("witness")
+    world.wait(12)
+    assert world.node_of("low0") == "n2"
+
+
+def test_the_loser_stays_while_it_is_nominated():
+    world = loser_beside_a_free_node()
+    world.change(("default", "low0"), "status", nominatedNodeName="n1")
+    world.schedule("urgent")
+    world.wait(60)
+    assert world.node_of("low0") == ""
+    world.change(("default", "low0"), "status", nominatedNodeName="")
+    world.wait(12)
+    assert world.node_of("low0") == "n2"
+
+
+def test_the_cool_down_of_the_loser_has_an_end_and_leaves_no_record():
+    world = loser_beside_a_free_node()
+    world.show(o.node("n2", unschedulable=True))
+    world.wait(320)
+    assert world.claims_of("low0")[0]["metadata"]["annotations"] == {}
+    world.show(o.node("n2"))
+    world.wait(12)
+    assert world.node_of("low0") == "n2"
+
+
+def test_the_loser_returns_to_its_node_at_once():
+    world = loser_beside_a_free_node()
+    world.end("urgent")
+    world.wait(12)
+    assert world.node_of("low0") == "n1"
+
+
+def test_a_new_leader_goes_on():
+    world = Behind()
+    world.queue("low", 4)
+    world.releasing = False
+    assert not world.start("urgent", "w", 100)
+    for release in world.engine.releases(world.now)[:2]:
+        world._release(release)
+    world.fail_over()
+    world.releasing = True
+    world.wait(4)
+    assert world.devices("urgent")
+
+
+@pytest.mark.parametrize(("priority", "seconds"), [(100, 36), (0, 160)])
+def test_a_pod_that_kube_scheduler_has_refused_gives_way_after_the_cool_down(priority, seconds):
+    world = Behind()
+    world.queue("low", 1)
+    world.refuse_with("low0", NOT_THERE)
+    world.wait(4)
+    assert not world.start("waiter", "w", priority)
+    world.wait(seconds - 16)
+    assert not world.devices("waiter")
+    world.wait(16)
+    assert world.devices("waiter")
+
+
+def test_an_allocation_with_a_guard_is_freed_if_its_node_is_gone():
+    world = Behind(*nodes("n1"))
+    world.queue("low", 1)
+    world.show(*nodes("n2"))
+    world.gone("Node", "n1")
+    world.wait(40)
+    assert world.node_of("low0") == "n2"
+
+
+# With other features.
+
+
+@pytest.mark.parametrize("repack", [False, True])
+def test_no_running_pod_is_evicted_while_another_device_has_only_unbound_holders(repack):
+    world = Behind(*nodes("n1", "n2"), mode="evict", repack=repack)
+    world.running("running", 1, "b", -5)
+    world.queue("low", 3, priority=5)
+    assert world.start("urgent", "w", 100)
+    world.wait(60)
+    assert (world.evicted, world.node_of("running0")) == ([], "n1")
+
+
+def test_the_unbound_victims_of_a_plan_give_way_and_are_not_evicted():
+    world = Behind(*nodes("n1", "n2"), mode="evict")
+    world.running("two", 2, "b", **on("n1"))
+    world.running("one", 1, **on("n2"))
+    world.queue("low", 3, **on("n2"))
+    assert not world.start("urgent", "w", 100)
+    world.wait(10)
+    assert (world.evicted, world.gave_way()) == (["one0"], ["low0", "low1", "low2"])
+    world.end("one0")
+    world.wait(4)
+    assert world.node_of("urgent") == "n2"
+
+
+def test_a_pod_for_which_others_were_evicted_keeps_its_device():
+    world = Behind(mode="evict")
+    world.running("victim", 1)
+    assert not world.start("first", "w", 10)
+    world.wait(4)
+    world.end("victim0")
+    assert world.devices("first")
+    assert not world.start("second", "x", 100, preemptionPolicy="Never")
+    world.wait(20)
+    assert (world.gave_way(), world.devices("first")) == ([], ["eth1"])
+
+
+class BehindAndBounded(Lagging, Bounded):
+    pass
+
+
+@pytest.mark.parametrize(("namespace", "placed"), [("default", True), (OTHER, False)])
+def test_giving_way_keeps_to_the_lock_limit(namespace, placed):
+    """Only an unbound pod of its own namespace gives the pod a part of the limit."""
+    world = BehindAndBounded(bounded(1), 2)
+    if namespace == OTHER:
+        assert world.start("running", "r", nodeSelector={HOST: "n1"})
+    world.fall_behind()
+    assert world.start("low", "a", namespace=namespace)
+    assert bool(world.start("urgent", "w", 100)) is placed
+    assert (len(world.held()), bool(world.gave_way())) == (1, placed)
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
+    chance, names, pods = Random(seed), ("n1", "n2", "n3"), {}
+    world = Behind(*nodes(*names), mode=("off", "close", "evict")[seed % 3], closed_share=1.0)
+    bound = set()
+    for number in range(40):
+        unbound = sorted(pod for pod in pods.keys() - bound if world.node_of(pod))
+        step = chance.choice(("start",) * 5 + ("bind", "bind", "end", "fail over"))
+        if step == "start":
+            pods[f"p{number}"] = chance.choice("abc"), chance.choice((0, 10, 100)), chance.choice((1, 1, 2))
+            subnet, priority, slots = pods[f"p{number}"]
+            world.start(f"p{number}", subnet, priority, slots=str(slots))
+        elif step == "bind" and unbound:
+            world.schedule(pod := chance.choice(unbound))
+            bound.add(pod)
+        elif step == "fail over":
+            world.fail_over()
+        for pod in [*world.evicted, *(chance.sample(sorted(pods), 1) if step == "end" and pods else ())]:
+            assert pod in bound or pod not in world.evicted
+            pods.pop(pod, None)
+            world.release(pod)
+        world.evicted.clear()
+        world.wait(12)
+        assert all(world.node_of(pod) for pod in bound & pods.keys())
+        planned = {plan.node for plan in world.engine.plans()}
+        for waiter in (pod for pod in pods if not world.node_of(pod) and not world.evicted):
+            subnet, priority, slots = pods[waiter]
+            record = world.claims_of(waiter)[0]["metadata"].get("annotations")
+            for node in set(names) - planned if not record else ():
+                holders = (pod for pod in pods if world.node_of(pod) == node)
+                stay = [pods[pod] for pod in holders if pod in bound or pods[pod][1] >= priority]
+                fits = all(one[0] == subnet for one in stay) and sum(one[2] for one in stay) + slots <= 4
+                assert not fits, (number, waiter, node)
