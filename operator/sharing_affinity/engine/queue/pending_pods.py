@@ -21,8 +21,9 @@ Rules:
 7. The pod that was tried is told each answer. The others of its group are told less and less often, because
    numbers of nodes change all the time. Free amounts alone change an answer only every five minutes.
 8. A new leader needs long to try thousands of pods. After a moment, pods that have come since its start get
-   every second turn of the new pods, whatever the priorities.
+   every second turn of the new pods. For some seconds, that does not take them past a higher priority.
 9. A pod can be given an earlier age (`backdate`). All turns can be held back for a moment to find that out.
+10. During those seconds, a pod that the leader has found keeps its turn while it waits for an evaluation.
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
@@ -51,6 +52,10 @@ SHARE: Final = 4
 """If new and woken pods wait, each kind gets at least one of this many turns."""
 HEAD_START: Final = 0.5
 """Seconds for which the pods that a new leader finds are tried strictly in order."""
+BY_PRIORITY: Final = 5.0
+"""Seconds for which no pod of lower priority overtakes them."""
+EVALUATION: Final = 1.0
+"""The most seconds for which the evaluations of one of them hold up other pods."""
 
 Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
@@ -140,7 +145,9 @@ class PendingPods:
         """The pods that a new leader has found, and not decided on yet."""
         self._newcomers: list[Place] = []
         """A heap of the other new pods, while there is a backlog."""
-        self._newcomers_from, self._newcomers_turn = 0.0, False
+        self._newcomers_turn, self.leading_since = False, float("-inf")
+        self._evaluating: tuple[PodKey, float] | None = None
+        """The last pod of the backlog that had to wait for an evaluation, and until when others wait too."""
         self._groups: dict[Hashable, _Group] = {}
         self._group_of: dict[PodKey, _Group] = {}
         self._by_hint: dict[Hint, dict[_Group, None]] = {}
@@ -182,7 +189,7 @@ class PendingPods:
 
     def take_over(self, now: float) -> None:
         """The pods that are new now are the backlog of a new leader."""
-        self._backlog, self._newcomers, self._newcomers_from = set(self._new), [], now + HEAD_START
+        self._backlog, self._newcomers, self.leading_since = set(self._new), [], now
 
     def renew(self) -> None:
         """Make all pods new."""
@@ -222,7 +229,7 @@ class PendingPods:
         """Return the next pod to try, or ``None`` if none is due."""
         self._collect_due(now)
         new, ready = self._first_new(self._new_order), self._first_ready()
-        if (new is None and ready is None) or now < self.held_until:
+        if (new is None and ready is None) or now < self._held():
             return None
         if new is None or ready is None:
             self._streak = 0
@@ -237,16 +244,24 @@ class PendingPods:
             return Turn(ready.order[0][2], ready.unhinted)
         assert new is not None
         self._newcomers_turn = not self._newcomers_turn
-        if self._backlog and self._newcomers_turn and now >= self._newcomers_from:
-            new = self._first_new(self._newcomers) or new
+        if self._backlog and self._newcomers_turn and now >= self.leading_since + HEAD_START:
+            newcomer = self._first_new(self._newcomers) or new
+            new = newcomer if newcomer[0] == new[0] or now >= self.leading_since + BY_PRIORITY else new
         del self._new[new[2]]
         return Turn(new[2])
 
     def next_at(self) -> float:
         """When the next pod is due without any event."""
         if self._new or self._ready:
-            return self.held_until
+            return self._held()
         return min(heap[0][0] if heap else float("inf") for heap in (self._woken, self._timers))
+
+    def _held(self) -> float:
+        """Until when no pod has a turn."""
+        if self._evaluating is None:
+            return self.held_until
+        key, until = self._evaluating
+        return max(self.held_until, until) if _awaits_evaluation(self.answer(key)) else self.held_until
 
     def standing(self, likeness: Hashable) -> Parking | None:
         """The answer of equal pods, if no event since then could change it."""
@@ -280,6 +295,9 @@ class PendingPods:
         self._new.pop(key, None)
         if parking.patient:
             self._backlog.discard(key)
+        is_further = self._evaluating is None or self._evaluating[0] != key
+        if key in self._backlog and is_further and _awaits_evaluation(parking.answer):
+            self._evaluating = key, min(now + EVALUATION, self.leading_since + BY_PRIORITY)
         group = self._groups.get(parking.likeness)
         if group is None:
             group = self._groups[parking.likeness] = _Group(parking)
@@ -359,7 +377,7 @@ class PendingPods:
 
     def hurry(self) -> None:
         """End all back-offs, for callers whose time stands still."""
-        self.held_until = float("-inf")
+        self.held_until, self._evaluating = float("-inf"), None
         for _, _, group in self._woken:
             self._make_ready(group)
         self._woken.clear()
@@ -476,6 +494,10 @@ class PendingPods:
                 self._serial += 1
                 heapq.heappush(self._ready, (first, self._serial, group))
         return None
+
+
+def _awaits_evaluation(answer: Unplaced | NotServed | None) -> bool:
+    return answer is not None and answer.reason is Reason.EXTRACTION_PENDING
 
 
 def _is_bloated(heap: Sized, present: Sized) -> bool:

@@ -14,6 +14,7 @@ from sharing_affinity.api import parse_pod
 from sharing_affinity.api.reasons import Reason
 from sharing_affinity.engine.hints import NODES, POOLS, Hint
 from sharing_affinity.engine.queue.pending_pods import (
+    BY_PRIORITY,
     FIRST_BACK_OFF,
     HEAD_START,
     LONGEST_BACK_OFF,
@@ -308,9 +309,12 @@ def test_no_pod_is_lost_and_none_is_tried_twice_at_a_time(steps: list[tuple[str,
     assert tried == known
 
 
-@pytest.mark.parametrize(("seconds", "order"), [(0.0, "abcdxy"), (HEAD_START, "xaybcd")])
-def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(seconds: float, order: str) -> None:
-    queue = Queue(**dict.fromkeys("abcd", 5))
+@pytest.mark.parametrize(
+    ("priority", "seconds", "order"),
+    [(0, 0.0, "abcdxy"), (0, HEAD_START, "xaybcd"), (5, HEAD_START, "abcdxy"), (5, BY_PRIORITY, "xaybcd")],
+)
+def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(priority, seconds, order) -> None:
+    queue = Queue(**dict.fromkeys("abcd", priority))
     queue.take_over(queue.now)
     queue.add("x")
     queue.add("y")
