@@ -29,7 +29,7 @@ class Scheduler:
 
 
 @contextmanager
-def second_scheduler(site, folder):
+def second_scheduler(site, folder, **settings):
     with FaultProxy(site.cluster.kubeconfig) as proxy:
         scheduler = Scheduler(proxy, threading.Event(), threading.Event())
         watches = []
@@ -38,7 +38,7 @@ def second_scheduler(site, folder):
             watches.append(proxy.add(Rule(path=path, watch=True, flowing=flowing)))
         kubeconfig = proxy.kubeconfig(site.caller(PICKY, role="cluster-admin"), folder / "picky.kubeconfig")
         config = folder / "picky.json"
-        config.write_text(json.dumps(_configuration(kubeconfig)))
+        config.write_text(json.dumps(_configuration(kubeconfig) | settings))
         program = state.load(site.cluster.folder).commands["scheduler"][0]
         with subprocess.Popen([program, f"--config={config}", "--secure-port=0"]) as process:
             try:

@@ -11,8 +11,8 @@ both. The operator removes a guard if that policy is missing, if no pod waits, i
 preempt, or after some time without a nomination. The pod that the guard stands for then gets the reservation.
 
 In a cluster with PriorityClasses, and while kube-scheduler is behind, every pod outside a PodGroup gets a
-guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler wants to
-clear the allocation.
+guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler has
+tried the allocation in vain.
 
 **Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
 (`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
@@ -132,7 +132,7 @@ class FollowUps:
                 continue
             elif all(map(_cannot_use, pods)):
                 yield _on(claim, Step.UNGUARD), PROOF_DELAY
-            elif not (guards_all and any(_keeps_guard(pod, claim) for pod in pods)):
+            elif not (guards_all and any(_keeps_guard(state, pod, claim) for pod in pods)):
                 yield _on(claim, Step.UNGUARD), GUARD_TIME
 
     def _moves(self, now: float) -> _Needed:
@@ -176,9 +176,12 @@ def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bo
     return bool(placed.victims or pod.nominated_node or was_cleared or may_give_way)
 
 
-def _keeps_guard(pod: Pod, claim: Claim) -> bool:
-    would_clear = pod.refusal is not None and pod.refusal.unavailable and not pod.refusal.deallocated
-    return pod.meta.uid == claim.reserved_for[0] and not (pod.group or would_clear)
+def _keeps_guard(state: ClusterState, pod: Pod, claim: Claim) -> bool:
+    """The guard must stop neither a clear by kube-scheduler, nor a bind whose write of the claim fails."""
+    refusal = pod.refusal
+    would_clear = refusal is not None and refusal.unavailable and not refusal.deallocated
+    has_failed = refusal is not None and not refusal.no_node and pod.key in state.tried
+    return pod.meta.uid == claim.reserved_for[0] and not (pod.group or would_clear or has_failed)
 
 
 def guarded(placed: Placed) -> Placed:

@@ -94,6 +94,14 @@ def test_the_guard_stays_for_as_long_as_kube_scheduler_is_behind():
     assert world.start("urgent", "w", 100)
 
 
+def test_a_pod_gets_the_reservation_if_kube_scheduler_cannot_write_it():
+    world = Behind()
+    world.queue("low", 1)
+    world.refuse_with("low0", 'running PreBind plugin "DynamicResources": add reservation to claim: denied')
+    world.wait(20)
+    assert [one["name"] for one in world.claims_of("low0")[0]["status"]["reservedFor"]] == ["low0"]
+
+
 def test_the_end_of_the_last_running_holder_lets_the_others_give_way():
     world = Behind()
     world.running("job", 1)
