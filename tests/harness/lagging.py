@@ -46,9 +46,9 @@ class Lagging:
     def schedule(self, pod, namespace="default"):
         super().bind(Placed((namespace, pod), "", self.reserve(pod, namespace), ()))
 
-    def refuse_with(self, pod, message):
+    def refuse_with(self, pod, message, namespace="default"):
         condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
-        self.change(("default", pod), "status", conditions=[condition])
+        self.change((namespace, pod), "status", conditions=[condition])
 
     def set_consumers(self, claim, *consumers):
         self.show({**claim, "status": {**claim["status"], "reservedFor": list(consumers)}})
@@ -80,6 +80,9 @@ class Lagging:
     def _release(self, release):
         claim = self.objects["ResourceClaim", release.namespace, release.name]
         if release.node is not None:
+            for name in release.pods.values():
+                if marks.resetting(self.objects["Pod", release.namespace, name]):
+                    self.refuse_with(name, marks.GAVE_WAY, release.namespace)
             stored = record.decode(claim["metadata"]["annotations"][names.RECORD_ANNOTATION])
             claim = self._annotate(claim, replace(stored, released_from=release.node))
         elif claim["status"]["reservedFor"]:

@@ -143,16 +143,6 @@ class Claim:
     def key(self) -> tuple[str, str]:
         return self.meta.key
 
-    @property
-    def only_guarded(self) -> bool:
-        """Whether the only consumer is a guard that stands for a pod."""
-        return self.reserved_for[1:] == (marks.GUARD,)
-
-    @property
-    def consumers(self) -> tuple[str, ...]:
-        """`reserved_for`, without a guard that stands for a pod."""
-        return self.reserved_for[:1] if self.only_guarded else self.reserved_for
-
 
 _new_claim: Final = constructor(Claim)
 _new_allocation: Final = constructor(Allocation)

@@ -665,7 +665,7 @@ class Cause(Enum):
     )
     COOL_DOWN = (
         "node(s) other than the one from which a claim was just deallocated",
-        "wait a few seconds",
+        "wait half a minute, or longer if kube-scheduler is behind",
         Actor.NOBODY,
     )
     SHARED_ELSEWHERE = (

@@ -17,6 +17,9 @@ GUARD: Final = "sharing-affinity-guard"
 """The UID of `GUARD_ENTRY`."""
 GUARD_ENTRY: Final = {"apiGroup": names.GROUP, "resource": "guards", "name": "scheduling", "uid": GUARD}
 """In ``status.reservedFor`` of a claim. kube-scheduler does not clear a claim that has another consumer."""
+GAVE_WAY: Final = "the pod gives its devices to a pod of higher priority"
+"""Replaces the message of the condition PodScheduled. kube-scheduler writes its next refusal only if the
+message differs."""
 
 _Consumers = Sequence[Mapping[str, Any]]
 
@@ -37,6 +40,16 @@ def stood_for(consumers: _Consumers) -> list[dict[str, str]]:
     return [{"resource": "pods", "name": name, "uid": uid}] if name else []
 
 
+def is_only_guard(reserved_for: tuple[str, ...]) -> bool:
+    """Check in `Claim.reserved_for` that the only consumer is a guard that stands for a pod."""
+    return reserved_for[1:] == (GUARD,)
+
+
+def without_guard(reserved_for: tuple[str, ...]) -> tuple[str, ...]:
+    """Return `Claim.reserved_for` without a guard that stands for a pod."""
+    return reserved_for[:1] if is_only_guard(reserved_for) else reserved_for
+
+
 def nomination(pod: Mapping[str, Any]) -> str:
     """Return the node that kube-scheduler has nominated for a pod (raw JSON), or an empty name."""
     name = (pod.get("status") or {}).get("nominatedNodeName") or ""
@@ -48,6 +61,15 @@ def marking(version: str, *, label: bool) -> dict[str, Any]:
     if label:
         return {"metadata": {"resourceVersion": version, "labels": {WAKING_LABEL: ""}}}
     return {"metadata": {"resourceVersion": version}, "status": {"nominatedNodeName": WAKING_NODE}}
+
+
+def resetting(pod: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Return the strategic merge patch that replaces the last refusal of this version of a pod, if any."""
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    if not any(one["type"] == "PodScheduled" and one.get("message") != GAVE_WAY for one in conditions):
+        return None
+    status = {"conditions": [{"type": "PodScheduled", "message": GAVE_WAY}]}
+    return {"metadata": {"resourceVersion": pod["metadata"]["resourceVersion"]}, "status": status}
 
 
 def unmarking(pod: Mapping[str, Any]) -> dict[str, Any] | None:

@@ -27,6 +27,7 @@ from sharing_affinity.api.affinity import (
 )
 from sharing_affinity.api.frozen import constructor
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
+from sharing_affinity.api.marks import GAVE_WAY
 from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.node_features import read_needed
 from sharing_affinity.api.nodes import PodToleration, read_tolerations
@@ -464,7 +465,7 @@ def _conditions(
         if kind == "PodScheduled":
             scheduled = condition.text("status") == "True"
             message = "" if scheduled else condition.text("message")
-            refusal = read_refusal(message) if message else None
+            refusal = read_refusal(message) if message and message != GAVE_WAY else None
         elif kind == PREEMPTION:
             plan = read_plan(condition)
         elif kind == CLAIMS_ALLOCATED:

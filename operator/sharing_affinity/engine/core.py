@@ -208,7 +208,9 @@ class Engine:
         """Other unallocated claims with a record that is no longer needed."""
         state = self._state
         left = state.open_records.keys() - state.assumed.keys() - state.unsettled().keys()
-        left -= {uid for uid, cleared in state.node_backoff.cleared.items() if cleared.serial}
+        left -= {
+            uid for uid, cleared in state.node_backoff.cleared.items() if cleared.gave_way_at is not None
+        }
         return {uid: state.open_records[uid] for uid in left}
 
     def next_at(self) -> float:

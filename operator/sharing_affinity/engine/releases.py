@@ -33,6 +33,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Allocation, Claim, Pod
+from sharing_affinity.api.marks import is_only_guard, without_guard
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.assumptions import ClaimKey
@@ -114,7 +115,7 @@ def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide
         if claim.allocation is None or not is_own(claim):
             continue
         pods = state.waiting_pods(claim)
-        if not {pod.meta.uid for pod in pods}.issuperset(claim.consumers):
+        if not {pod.meta.uid for pod in pods}.issuperset(without_guard(claim.reserved_for)):
             # kube-controller-manager frees this claim.
             continue
         if any(pod.nominated_node for pod in pods):
@@ -153,8 +154,9 @@ def _reason(
     reserved = [p for p in pods if p.meta.uid in claim.reserved_for]
     if since is None or now < since + state.options.grace:
         # An allocation with a guard gives way in one step, and a gang to nobody.
-        was_tried = not claim.only_guarded and all(_was_tried(state, p) and not p.group for p in pods)
-        outranked = was_tried and others.could_have(claim, above=max(p.priority for p in pods))
+        if is_only_guard(claim.reserved_for) or not all(_was_tried(state, p) and not p.group for p in pods):
+            return ""
+        outranked = others.could_have(claim, above=max(p.priority for p in pods))
         return "kube-scheduler refused its pod, and a pod of higher priority waits" if outranked else ""
     if all(_was_refused(state, p, since) for p in reserved) and others.could_have(claim):
         return "its pod stayed unscheduled while another pod needs the device or the node"

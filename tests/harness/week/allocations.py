@@ -1,5 +1,7 @@
 """Finds refused nodes: allocations that were cleared unused, while their pod still waited.
 
+Those that gave way to a more important pod are only counted.
+
 Pods and claims come from two watches, in any order. One etcd stores both, so their resourceVersions compare.
 """
 
@@ -9,6 +11,8 @@ from collections import defaultdict
 from dataclasses import dataclass
 from math import inf
 from typing import Any
+
+from sharing_affinity.api import marks, names
 
 Json = dict[str, Any]
 
@@ -29,6 +33,7 @@ class Allocations:
         self._of_claim: dict[str, _Allocation] = {}
         self._of_pod: dict[str, list[_Allocation]] = defaultdict(list)
         self._bound: set[str] = set()
+        self.given_way = 0
         self._ended_version: dict[str, int] = {}
         """When each pod stopped waiting."""
 
@@ -46,13 +51,17 @@ class Allocations:
             node = status["allocation"]["devices"]["results"][0]["pool"]
             shared = "" if meta.get("ownerReferences") else meta["uid"]
             allocation = self._of_claim.setdefault(meta["uid"], _Allocation(node, now, shared))
-            for pod in status.get("reservedFor") or ():
+            consumers = status.get("reservedFor") or ()
+            for pod in marks.stood_for(consumers) or consumers:
                 if pod["resource"] != "pods":
                     continue
                 if allocation not in (known := self._of_pod[f"{meta['namespace']}/{pod['name']}"]):
                     known.append(allocation)
         elif (cleared := self._of_claim.pop(meta["uid"], None)) and there:
-            cleared.cleared_version = int(meta["resourceVersion"])
+            if "releasedFrom" in (meta.get("annotations") or {}).get(names.RECORD_ANNOTATION, ""):
+                self.given_way += 1
+            else:
+                cleared.cleared_version = int(meta["resourceVersion"])
 
     def last_seen(self, pod: str) -> float | None:
         """When the last allocation of a pod appeared."""

@@ -203,6 +203,7 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     slowest = waits[len(waits) * 99 // 100 :]
     p50, p99 = waits[len(waits) // 2][0], slowest[0][0]
     print(f"{who}, seed {seed}: {judge.pods} pods in {took:.0f} s, {len(evictions.victims)} evicted")
+    print(f"{allocations.given_way} allocations gave way")
     for priority in sorted(set(judge.priorities.values()), reverse=True):
         own = [seconds for seconds, pod in waits if judge.priorities[pod] == priority]
         median, late = own[len(own) // 2], own[len(own) * 99 // 100]

@@ -8,7 +8,7 @@ import pytest
 from harness.faults import Rule
 from harness.history import History
 from harness.long_queue import long_queue
-from harness.operator import QUICK_LEASE, eventually, running
+from harness.operator import MERGE, QUICK_LEASE, eventually, running
 from harness.placements import HOST
 from harness.priorities import cluster_with_priorities, contest
 from harness.scheduler import LIKED, PICKY, SERVED, second_scheduler
@@ -72,40 +72,50 @@ def test_a_scheduler_that_starts_late_binds_the_important_pod(stage, operate, tm
         for name in low:
             stage.add(name, "a", schedulerName=PICKY)
         eventually("the allocations", lambda: all(allocated(stage, name) for name in low))
+        refusal = {"type": "PodScheduled", "status": "False", "message": "0/1 nodes are available"}
+        status = stage.path("pod", low[0], "status")
+        stage.cluster.request("PATCH", status, {"status": {"conditions": [refusal]}}, content_type=MERGE)
         stage.add("urgent", "w", 100, schedulerName=PICKY)
         eventually("the Events", lambda: len(stage.events(reason="GaveWay")) == len(low))
+        assert "higher priority" in stage.condition_of(low[0], "PodScheduled")["message"]
         with second_scheduler(stage, tmp_path):
             stage.until_bound("urgent")
             stage.delete_pod("urgent")
             stage.until_bound(*low)
 
 
-@pytest.mark.parametrize("restarts", [False, True], ids=["one operator", "restart"])
-def test_a_bind_that_has_not_shown_yet_gets_no_allocation_on_another_node(stage, operate, tmp_path, restarts):
-    """kube-scheduler has chosen the node, and its requests wait, as they do behind its request limit."""
+@contextmanager
+def hanging_bind(stage, folder):
+    """kube-scheduler has chosen n1 for `low`, but the nomination hangs. Other pods overtake it."""
     first = node(stage, "n1")
-    with second_scheduler(stage, tmp_path) as scheduler:
-        nominates = Rule("PATCH", "/status", lambda body: body["status"].get("nominatedNodeName"))
-        nominates.held = threading.Event()
-        scheduler.proxy.add(nominates)
-        with operate(*QUICK_LEASE) as operator:
-            stage.add("low", "a", schedulerName=PICKY)
-            eventually("the nomination", lambda: nominates.hits)
-            second = node(stage, "n2")
-            stage.add("urgent", "w", 100, schedulerName=PICKY, nodeSelector={HOST: first})
-            eventually("the allocation", lambda: allocated(stage, "urgent"))
-            if restarts:
-                operator.kill()
-            with operate(*QUICK_LEASE) if restarts else nullcontext():
-                stage.add("marker", "b", schedulerName=PICKY, nodeSelector={HOST: first})
-                stage.told("low", "just deallocated")
-                eventually("a later turn", lambda: stage.condition_of("marker"))
-                assert not allocated(stage, "low")
-                nominates.held.set()
-                stage.until_bound("urgent")
-                stage.hold("a", "later", schedulerName=PICKY)
-                stage.until_bound("low")
+    with second_scheduler(stage, folder) as scheduler:
+        rule = Rule("PATCH", "/low/status", lambda body: body["status"].get("nominatedNodeName"), times=1)
+        rule.held = threading.Event()
+        scheduler.proxy.add(rule)
+        stage.add("low", "a", schedulerName=PICKY)
+        eventually("the nomination", lambda: rule.hits)
+        second = node(stage, "n2")
+        stage.hold("w", "urgent", priority=100, schedulerName=PICKY, nodeSelector={HOST: first})
+        yield rule.held
+        stage.until_bound("low")
     assert stage.node_of("low") == second
+
+
+def test_the_loser_stays_on_its_node_also_after_a_restart(stage, operate, tmp_path):
+    with operate("--cool-down=8", *QUICK_LEASE) as old, hanging_bind(stage, tmp_path) as goes_on:
+        old.kill()
+        with operate("--cool-down=8", *QUICK_LEASE):
+            stage.add("later", "b", nodeSelector={HOST: "none"}, schedulerName=PICKY)
+            eventually("a later turn", lambda: stage.condition_of("later"))
+            assert not allocated(stage, "low")
+            goes_on.set()
+            stage.until_bound("low")
+
+
+def test_a_late_bind_cannot_use_an_allocation_on_another_node(stage, operate, tmp_path):
+    with operate("--cool-down=0.2"), hanging_bind(stage, tmp_path) as goes_on:
+        eventually("the second allocation", lambda: allocated(stage, "low"))
+        goes_on.set()
 
 
 def test_a_pod_that_kube_scheduler_has_reserved_keeps_its_device(stage, operate, tmp_path):

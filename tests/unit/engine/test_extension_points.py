@@ -7,6 +7,8 @@ import pytest
 from harness.node_groups import node_group
 from harness.rollouts import Rolling
 
+ALWAYS = {"rollouts", "giving way"}
+
 
 def features_called(world, holder="holder", waiter="waiter"):
     """Play a pod that runs, one that waits, and the end of both."""
@@ -15,7 +17,7 @@ def features_called(world, holder="holder", waiter="waiter"):
     def note(frame, event, _):
         parts = Path(frame.f_code.co_filename).parts
         if event == "call" and parts[-3:-2] == ("features",):
-            called.add(parts[-2])
+            called.add("giving way" if parts[-1] == "giving_way.py" else parts[-2])
 
     sys.setprofile(note)
     try:
@@ -33,12 +35,12 @@ def features_called(world, holder="holder", waiter="waiter"):
     [({}, set()), ({"mode": "evict"}, {"preemption"}), ({"repack": True}, {"preemption", "repacking"})],
 )
 def test_only_the_features_of_the_flags_are_called(options, features):
-    assert features_called(Rolling(**options)) == {"rollouts", *features}
+    assert features_called(Rolling(**options)) == {*ALWAYS, *features}
 
 
 def test_node_groups_are_called_while_one_exists():
     world, group = Rolling(), node_group()
     world.show(group)
-    assert features_called(world) == {"rollouts", "node_groups"}
+    assert features_called(world) == {*ALWAYS, "node_groups"}
     world.gone(group["kind"], group["metadata"]["name"])
-    assert features_called(world, "first", "second") == {"rollouts"}
+    assert features_called(world, "first", "second") == ALWAYS

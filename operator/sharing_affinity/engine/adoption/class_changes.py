@@ -18,6 +18,7 @@ from dataclasses import replace
 from sharing_affinity.api import Claim, DeviceClass, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.marks import without_guard
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Outlook, Replay, known_objects, of_decision
@@ -112,7 +113,11 @@ class _ClassReplay(Replay):
         for pod in sorted(pods, key=lambda pod: pod.key in staying):
             # A claim of several pods is allocated again only once, and only if its class changes.
             held = self._held(pod)
-            kept = {c.meta.name for c in held if len(c.consumers) > 1 and not self._is_concerned(c)}
+            kept = {
+                c.meta.name
+                for c in held
+                if len(without_guard(c.reserved_for)) > 1 and not self._is_concerned(c)
+            }
             done = {c.meta.name for c in held if c.meta.uid in renewed}
             given_up = [claim.meta.uid for claim in held if claim.meta.name not in kept | done]
             entries = [

@@ -6,8 +6,7 @@
    node for a while, longer each time. After a failed binding condition the first pause is short, because the
    next attempt on the same device may succeed.
 
-:mod:`follow_ups` ends a cool-down early. So does :mod:`giving_way`, whose cool-downs are longer: they begin
-when kube-scheduler is behind.
+:mod:`follow_ups` ends a cool-down early. A claim that gave way has a longer one, which :mod:`giving_way` ends.
 """
 
 from __future__ import annotations
@@ -33,8 +32,7 @@ class Cleared:
     pods: frozenset[str]
     version: str = ""
     """The first resourceVersion that showed the claim without the allocation."""
-    serial: int = 0
-    """Only for a claim that gave way: `NodeBackoff.given_way` at that time."""
+    gave_way_at: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +50,6 @@ class NodeBackoff:
     def __init__(self, options: Options) -> None:
         self._options = options
         self.cleared: dict[str, Cleared] = {}
-        self.given_way = 0
-        """Grows by one for each claim that gives way."""
         self.told: dict[PodKey, str] = {}
         """Waiting pods whose refusal said that kube-scheduler cleared a claim, with that resourceVersion."""
         self._exclusions: dict[tuple[PodKey, str], dict[str, Exclusion]] = {}
@@ -64,9 +60,8 @@ class NodeBackoff:
 
     def give_way(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str) -> None:
         """As :meth:`clear`, for a claim that was deallocated for a pod of higher priority."""
-        self.given_way += 1
         until = now + LONGER * self._options.cool_down
-        self.cleared[claim_uid] = Cleared(node, until, pods, version, self.given_way)
+        self.cleared[claim_uid] = Cleared(node, until, pods, version, now)
 
     def pod_ended(self, claim_uid: str, pod_uid: str) -> None:
         """End the cool-down of a claim if no other pod can be on the way to its node."""

@@ -25,6 +25,7 @@ from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, error_
 from sharing_affinity.runtime.kube.login import Credentials, Login
 
 MERGE_PATCH: Final = "application/merge-patch+json"
+STRATEGIC_PATCH: Final = "application/strategic-merge-patch+json"
 JSON_PATCH: Final = "application/json-patch+json"
 JSON: Final = "application/json"
 APPLY: Final = "application/apply-patch+yaml"

@@ -7,19 +7,17 @@ the API server enforces its PodDisruptionBudget.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
 import structlog
 
 from sharing_affinity.api import plans
 from sharing_affinity.engine.types import Evict, PlanOrder, StorePlan
+from sharing_affinity.runtime.kube.client import STRATEGIC_PATCH
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.evictions import DRY_RUN, eviction
 from sharing_affinity.runtime.kube.kinds import PODS
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.writes.writer import Writer
-
-_STRATEGIC: Final = "application/strategic-merge-patch+json"
 
 log = structlog.get_logger("preemption")
 
@@ -35,7 +33,7 @@ async def _store(order: StorePlan, writer: Writer) -> None:
     patch, pod = plans.storing(order.plan, order.resource_version), "/".join(order.pod)
     try:
         await writer.send(
-            order.pod[0], "PATCH", PODS.item(*order.pod, "status"), body=patch, content_type=_STRATEGIC
+            order.pod[0], "PATCH", PODS.item(*order.pod, "status"), body=patch, content_type=STRATEGIC_PATCH
         )
     except (ApiError, NoAnswerError) as error:
         overtaken = isinstance(error, ApiError) and error.status in (404, 409)

@@ -34,7 +34,7 @@ from sharing_affinity.api import record as records
 from sharing_affinity.api.decoding import decode
 from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime.kube import wire
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
 from sharing_affinity.runtime.kube.outcome import Outcome
@@ -225,6 +225,8 @@ class Writer:
             for pod in (pod for pod in pods if pod["metadata"]["uid"] == uid):
                 if pod["spec"].get("nodeName") if gives_way else may_be_bound(pod):
                     return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
+                if gives_way:
+                    await self._reset_refusal(order.namespace, name, pod)
         if gives_way:
             found = await self._step(partial(self._note_release, found, order))
         if gives_way or not reservations:
@@ -233,6 +235,16 @@ class Writer:
         if not reservations:
             await self._remove_record(written)
         return Result(order.uid, Outcome.WRITTEN, "reservation removed" if "allocation" in status else "")
+
+    async def _reset_refusal(self, namespace: str, name: str, pod: Mapping[str, Any]) -> None:
+        """Make sure that the next refusal of a pod shows. The cool-down of its claim ends with that."""
+        if (patch := marks.resetting(pod)) is not None:
+            path = PODS.item(namespace, name, "status")
+            send = partial(self._client.request, "PATCH", path, content_type=STRATEGIC_PATCH, body=patch)
+            try:
+                await self._step(lambda within: send(within=within))
+            except _Ended as ended:  # a missing right must not pause allocations
+                raise _Ended(Outcome.CONFLICT, ended.message) from ended
 
     async def _note_release(self, claim: Mapping[str, Any], order: Release, within: float) -> Any:
         """Add the node to the record first, so that no later leader misses the cool-down."""

@@ -12,6 +12,7 @@ from harness.volumes import HOST
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.features.preemption.giving_way import DEADLINE
 
+UNALLOCATED = "0/2 nodes are available: 2 cannot allocate all claims."
 NOT_THERE = "0/2 nodes are available: 1 resourceclaim not available on the node, 1 no."
 
 
@@ -89,7 +90,7 @@ def test_nothing_is_taken_in_vain(why):
 def test_the_guard_stays_for_as_long_as_kube_scheduler_is_behind():
     world = Behind()
     world.queue("low", 2)
-    world.refuse_with("low0", "0/1 nodes are available: 1 cannot allocate all claims.")
+    world.refuse_with("low0", UNALLOCATED)
     world.wait(600)
     assert world.start("urgent", "w", 100)
 
@@ -192,46 +193,58 @@ def loser_beside_a_free_node(**options):
     """The loser fits on n2, to which it must not move while kube-scheduler may be binding it to n1."""
     world = Behind(*nodes("n1"), **options)
     world.queue("low", 1)
+    world.refuse_with("low0", UNALLOCATED)
     world.show(*nodes("n2"))
     assert world.start("urgent", "w", 100, **on("n1"))
     return world
 
 
+def consumers(world, pod):
+    return [one["resource"] for one in world.claims_of(pod)[0]["status"]["reservedFor"]]
+
+
 @pytest.mark.parametrize("new_process", [False, True])
-def test_the_loser_changes_its_node_only_after_a_later_pod_was_bound(new_process):
+def test_the_loser_changes_its_node_when_kube_scheduler_has_refused_it(new_process):
+    """The bind of a later pod proves nothing, because it may have overtaken."""
     world = loser_beside_a_free_node()
+    world.schedule("urgent")
     world.wait(100)
     if new_process:
         world.fail_over()
     world.wait(100)
     assert world.node_of("low0") == ""
-    assert world.start("witness", "w")
-    world.wait(20)
-    assert world.node_of("low0") == ""
-    world.schedule("witness")
+    world.refuse_with("low0", UNALLOCATED)
     world.wait(12)
-    assert world.node_of("low0") == "n2"
+    assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["guards"])
 
 
-def test_the_loser_stays_while_it_is_nominated():
+@pytest.mark.parametrize("why", ["cool-down", "nomination", "error"])
+def test_the_loser_stays_while_a_bind_may_follow(why):
     world = loser_beside_a_free_node()
-    world.change(("default", "low0"), "status", nominatedNodeName="n1")
-    world.schedule("urgent")
-    world.wait(60)
+    world.refuse_with("low0", "claim got deallocated elsewhere" if why == "error" else UNALLOCATED)
+    world.change(("default", "low0"), "status", nominatedNodeName="n1" if why == "nomination" else "")
+    world.wait(26 if why == "cool-down" else 200)
     assert world.node_of("low0") == ""
+    world.refuse_with("low0", UNALLOCATED)
     world.change(("default", "low0"), "status", nominatedNodeName="")
-    world.wait(12)
+    world.wait(16)
     assert world.node_of("low0") == "n2"
 
 
-def test_the_cool_down_of_the_loser_has_an_end_and_leaves_no_record():
+def test_without_a_refusal_the_loser_moves_late_and_without_a_guard():
+    world = loser_beside_a_free_node()
+    world.wait(320)
+    assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["pods"])
+
+
+def test_the_record_of_the_loser_ends_with_its_cool_down():
     world = loser_beside_a_free_node()
     world.show(o.node("n2", unschedulable=True))
-    world.wait(320)
+    world.wait(60)
+    assert world.claims_of("low0")[0]["metadata"]["annotations"]
+    world.refuse_with("low0", UNALLOCATED)
+    world.wait(4)
     assert world.claims_of("low0")[0]["metadata"]["annotations"] == {}
-    world.show(o.node("n2"))
-    world.wait(12)
-    assert world.node_of("low0") == "n2"
 
 
 def test_the_loser_returns_to_its_node_at_once():

@@ -34,6 +34,9 @@ class Writer:
         self.wanted = wanted
         return Result(order.uid, await answer, resource_version=order.resource_version)
 
+    def hurry(self, uid):
+        self.hurried = uid
+
     async def refute(self, *_: object) -> bool:
         return True
 
@@ -105,7 +108,7 @@ async def test_a_write_is_not_wanted_after_the_devices_were_given_back_to_kube_s
         writer.end("claim", Outcome.RETRY)
         await until(lambda: not tested.writes.busy)
 
-        assert writer.asked == ["claim"]
+        assert (writer.asked, writer.hurried) == (["claim"], "uid-default-claim")
 
 
 class Meanwhile(Engine):

@@ -46,7 +46,7 @@ async def test_an_important_pod_overtakes_the_writes_of_its_namespace():
 
 
 async def hold(slots, order, name, priority=None):
-    async with slots.take(priority):
+    async with slots.take(priority, name):
         order.append(name)
         await asyncio.sleep(1)
 
@@ -71,3 +71,12 @@ async def test_a_cancelled_request_loses_no_slot(has_slot):
         await other
         await asyncio.gather(*(hold(slots, order, name) for name in "cd"))
     assert order == ["b", "c", "d"]
+
+
+async def test_a_write_that_is_no_longer_wanted_does_not_wait_for_the_others():
+    slots, order = Slots(1), []
+    writes = asyncio.gather(*(hold(slots, order, name, 0) for name in "abcde"))
+    await asyncio.sleep(0.5)
+    slots.hurry("e")
+    await writes
+    assert order == ["a", "b", "e", "c", "d"]

@@ -8,10 +8,11 @@ write the claim before it binds a pod. Both writes are for one resourceVersion, 
    by priority, and searches again.
 3. If kube-scheduler is faster, the pod searches again.
 
-kube-scheduler may have chosen the old node for a pod that gave way. It would then reserve any new allocation,
-and bind the pod to the old node. So the claim can only return to that node, until a pod that got its devices
-later has been bound. By then kube-scheduler has seen the deallocation, and has sent its earlier requests:
-a bind that is still under way shows as a nomination.
+kube-scheduler may have chosen the old node for a pod that gave way, and its requests may hang for minutes. It
+would then reserve any new allocation, and bind the pod to the old node. So the claim can only return to that
+node, until kube-scheduler has refused its pods: a pod is in one scheduling cycle at a time. The usual
+cool-down has to pass as well, because kube-scheduler may see the deallocation late. If no refusal comes, the
+claim can change its node after all, but without a guard (`needs_guard`).
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from typing import Final
 from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
@@ -87,9 +89,6 @@ class GivingWay(Feature):
         self._later: dict[PodKey, float] = {}
         """The pods that search again at a time, or when another pod's turn on their nodes has ended."""
         self._backoff: Backoff[PodKey] = Backoff()
-        self._witnesses: dict[PodKey, int] = {}
-        self._passed: dict[str, int] = {}
-        """`NodeBackoff.given_way` when each unbound pod was placed, and by scheduler that of bound pods."""
 
     # --- searching ---
 
@@ -109,7 +108,7 @@ class GivingWay(Feature):
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
         state, uid = self._state, claim.meta.uid
-        if claim.only_guarded and claim.record is not None and claim.record.released_from is not None:
+        if is_only_guard(claim.reserved_for) and claim.record and claim.record.released_from is not None:
             message = f"claim {claim.meta.name} was deallocated before the pod had a node: {_WHY}"
             for pod in state.waiting_pods(claim):
                 state.notices.append(Notice(NoticeReason.GAVE_WAY, "Pod", *pod.key, message, pod.meta.uid))
@@ -249,11 +248,9 @@ class GivingWay(Feature):
     def placed(self, pod: Pod, now: float) -> None:
         if self.by_pod and pod.key in self.by_pod:
             self._end(self.by_pod[pod.key])
-        if self._state.node_backoff.cleared and not pod.node_name:
-            self._witnesses[pod.key] = self._state.node_backoff.given_way
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
-        if before is None or not (self.by_pod or self._witnesses or self._backoff or self._later):
+        if before is None or not (self.by_pod or self._backoff or self._later):
             return
         is_same = pod is not None and pod.meta.uid == before.meta.uid
         if pod is not None and is_same and not (pod.node_name or pod.meta.deleting or pod.finished):
@@ -262,20 +259,16 @@ class GivingWay(Feature):
             self._end(self.by_pod[before.key])
         self._backoff.pop(before.key, None)
         self._later.pop(before.key, None)
-        serial = self._witnesses.pop(before.key, 0)
-        if serial and pod is not None and is_same and pod.node_name:
-            self._passed[pod.scheduler] = max(serial, self._passed.get(pod.scheduler, 0))
 
     def _end_cool_downs(self, now: float) -> None:
         state = self._state
         for uid, cleared in list(state.node_backoff.cleared.items()):
-            if not cleared.serial or (key := state.open_records.get(uid)) is None:
+            if cleared.gave_way_at is None or now < cleared.gave_way_at + state.options.cool_down:
+                continue
+            if (key := state.open_records.get(uid)) is None:
                 continue
             pods = state.waiting_pods(state.claims[key])
-            if now >= cleared.until or all(
-                self._passed.get(pod.scheduler, 0) >= cleared.serial and not pod.nominated_node
-                for pod in pods
-            ):
+            if all(pod.refusal and pod.refusal.no_node and not pod.nominated_node for pod in pods):
                 del state.node_backoff.cleared[uid]
                 state.pending.happened([hints.claim(*key)])
 

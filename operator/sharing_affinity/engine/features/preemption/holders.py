@@ -8,6 +8,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.marks import without_guard
 from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -56,7 +57,7 @@ def _holder(state: ClusterState, claim: Claim, evicted: Collection[str]) -> Hold
     uids = {claim.owner_pod, *(pod.meta.uid for pod in users)}
     # An allocation that was never reserved is released by nobody.
     has_consumer = bool(users or claim.reserved_for)
-    known = has_consumer and all(uid in uids or uid in evicted for uid in claim.consumers)
+    known = has_consumer and all(uid in uids or uid in evicted for uid in without_guard(claim.reserved_for))
     return Holder(claim, live, leaving, known)
 
 

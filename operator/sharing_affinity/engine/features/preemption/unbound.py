@@ -7,6 +7,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Node, Pod
+from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of, without
 from sharing_affinity.engine.features.preemption.plans import rank
@@ -29,7 +30,7 @@ def is_revocable(state: ClusterState, claim: Claim) -> bool:
     """Check that kube-scheduler has to write a claim before it binds a pod, or will have to."""
     if (assumption := state.assumed.get(claim.meta.uid)) is not None:
         return assumption.guarded and not assumption.doubtful
-    return claim.only_guarded
+    return is_only_guard(claim.reserved_for)
 
 
 def yielding(state: ClusterState, claims: Iterable[Claim], waiter: Pod) -> list[Holder]:
