@@ -223,7 +223,7 @@ async def play(cluster: Cluster, seed: int, size: Size, operator: Operator | Non
     print(f"devices given out twice: {len(judge.double)}")
     for moment, what in sorted(timeline) if judge.double else ():
         print(f"  {moment - began:.1f} s: {what}")
-    # In the busy week, a device can be overbooked with kube-scheduler 1.37 alone. The cause is unknown.
+    # In the busy week, a device can be overbooked with kube-scheduler 1.37 alone: see test_overbooking.
     if operator or size is not LONG:
         assert judge.double == []
     assert (evictions.mistakes(), left_behind, leaks) == ([], [], [])

@@ -6,7 +6,7 @@
    node for a while, longer each time. After a failed binding condition the first pause is short, because the
    next attempt on the same device may succeed.
 
-:mod:`follow_ups` ends a cool-down early. A claim that gave way has a longer one, which :mod:`giving_way` ends.
+:mod:`follow_ups` ends a cool-down early. A claim that gave way has a longer one (:mod:`giving_way`).
 """
 
 from __future__ import annotations
