@@ -14,9 +14,9 @@ from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.resources import Amounts, read_amounts
 
 _DECIMAL: Final = re.compile("0|-?[1-9][0-9]{0,18}")
-DOWN_TAINTS: Final = frozenset(
-    f"node.kubernetes.io/{name}" for name in ("unreachable", "not-ready", "out-of-service")
-)
+NOT_READY: Final = "node.kubernetes.io/not-ready"
+UNREACHABLE: Final = "node.kubernetes.io/unreachable"
+DOWN_TAINTS: Final = frozenset({NOT_READY, UNREACHABLE, "node.kubernetes.io/out-of-service"})
 """The keys of the taints that mark a node as down."""
 
 

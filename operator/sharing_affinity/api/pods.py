@@ -143,6 +143,8 @@ class Pod:
     """Only for a pod with claims and a controller."""
     starting_since: float | None = None
     """When a pod that is still Pending got its node."""
+    finished_at: float | None = None
+    """When a pod finished, if its conditions show that."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -179,7 +181,7 @@ def parse_pod(raw: object) -> Pod:
         nominated_node=status.text("nominatedNodeName"),
         scheduler=common.scheduler,
         priority=common.priority,
-        phase=sys.intern(status.text("phase")),
+        phase=(phase := sys.intern(status.text("phase"))),
         gates=common.gates,
         claims=claims,
         node_selector=common.node_selector,
@@ -213,7 +215,8 @@ def parse_pod(raw: object) -> Pod:
         owner_uid=common.owner_uid,
         stays=bool(annotations) and forbids_moves(annotations),
         replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
-        starting_since=_bound_at(status) if node and status.data.get("phase") == "Pending" else None,
+        starting_since=_bound_at(status) if node and phase == "Pending" else None,
+        finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
     )
 
 
@@ -484,6 +487,14 @@ def _bound_at(status: Reader) -> float | None:
         if condition.data.get("type") == "PodScheduled" and condition.data.get("status") == "True":
             return parse_time(str(condition.data.get("lastTransitionTime") or status.text("startTime")))
     return parse_time(status.text("startTime"))
+
+
+def _finished_at(status: Reader) -> float | None:
+    """Find the last change of a condition. The kubelet sets some to False when it reports the end."""
+    conditions = [condition.data for condition in status.each("conditions")]
+    if all(condition.get("status") != "False" for condition in conditions):
+        return None
+    return parse_time(max(str(condition.get("lastTransitionTime") or "") for condition in conditions))
 
 
 def _pod_group(spec: Reader) -> str:

@@ -86,6 +86,7 @@ class ClusterState:
         self._nodes = NodeTracker(self.pool_cache)
         self.nodes = self._nodes.nodes
         self.labelled = self._nodes.labelled
+        self.down_nodes, self.cut_off = self._nodes.down, self._nodes.cut_off
 
         self._assumptions = Assumptions(self.claims)
         self.assumed = self._assumptions.assumed

@@ -1,0 +1,94 @@
+"""Finds the pods and holders that do not end. Plans, reservations and commands all use this rule.
+
+A pod is *stuck* if its node is down, or if it should have ended `Options.reopen_after` seconds ago. A holder
+is stuck if one of its pods is, or if its claim has outlasted its last pod by that time.
+
+The answers follow from the objects and the time alone, so a restart of the operator changes none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.locks import DeviceId
+
+ClaimKey = tuple[str, str]
+
+
+class Stuck(NamedTuple):
+    """A claim that is not released. ``pod`` is None if it is gone.
+
+    ``due`` is when the pod or claim should have ended. A pod on a down node may have no such time yet.
+    """
+
+    claim: ClaimKey
+    pod: Pod | None
+    node: str
+    node_down: bool
+    due: float | None
+
+
+def is_stuck(state: ClusterState, pod: Pod, now: float) -> bool:
+    # The claims of a finished pod are released without its kubelet.
+    if pod.node_name in state.down_nodes and not pod.finished:
+        return True
+    return _is_overdue(state, _due(pod), now)
+
+
+def _due(pod: Pod) -> float | None:
+    if pod.finished_at is not None:
+        return pod.finished_at
+    return parse_time(pod.meta.deletion_time) if pod.meta.deleting else None
+
+
+def _is_overdue(state: ClusterState, due: float | None, now: float) -> bool:
+    return due is not None and now >= due + state.options.reopen_after
+
+
+def stuck_users(state: ClusterState, claim: Claim, now: float) -> list[Stuck]:
+    """List what keeps a claim from being released. Empty: the claim is not stuck."""
+    users = [state.pods[key] for key in state.pods_of_claim.get(claim.key, ())]
+    users = [pod for pod in users if claim.owner_pod in ("", pod.meta.uid)]
+    if not users:
+        # The garbage collector deletes the claim of a pod that is gone, and a finalizer then keeps it.
+        due = parse_time(claim.meta.deletion_time) if claim.meta.deleting and claim.owner_pod else None
+        node = (claim.allocation and claim.allocation.node) or ""
+        is_overdue = _is_overdue(state, due, now)
+        return [Stuck(claim.key, None, node, node in state.down_nodes, due)] if is_overdue else []
+    return [
+        Stuck(claim.key, pod, pod.node_name, pod.node_name in state.down_nodes, _due(pod))
+        for pod in users
+        # A pod may outlast its use of a claim that other pods share.
+        if is_stuck(state, pod, now) and (_runs(pod) or _is_kept_by(claim, pod))
+    ]
+
+
+def _runs(pod: Pod) -> bool:
+    return bool(pod.node_name) and not pod.finished
+
+
+def _is_kept_by(claim: Claim, pod: Pod) -> bool:
+    return pod.meta.uid == claim.owner_pod or pod.meta.uid in claim.reserved_for
+
+
+def stuck_on(
+    state: ClusterState, devices: Iterable[DeviceId], now: float
+) -> Iterator[tuple[DeviceId, Stuck]]:
+    """Yield the stuck holders of these devices."""
+    for device in devices:
+        for key in sorted({(hold.namespace, hold.claim) for hold in state.ledger.occupancy(device).holds}):
+            if (claim := state.claims.get(key)) is not None:
+                yield from ((device, one) for one in stuck_users(state, claim, now))
+
+
+def suspect_devices(state: ClusterState, now: float) -> set[DeviceId]:
+    """Find the devices of pods that are long terminating or on a down node. This visits no other holder."""
+    overdue = format_time(max(now - state.options.reopen_after, 0.0)) if state.terminating else ""
+    pods = [pod for key in state.terminating if (pod := state.pods[key]).meta.deletion_time <= overdue]
+    pods += (pod for node in state.down_nodes for pod in state.usage.load(node).pods.values())
+    claims = (claim for pod in pods if pod.claims for claim in state.claims_of(pod))
+    return {device for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
