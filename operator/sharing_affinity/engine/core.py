@@ -46,6 +46,7 @@ from sharing_affinity.engine.reports.reservations import Reserved, reservations
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.stuck import Stuck, stuck_on
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,
@@ -72,6 +73,7 @@ from sharing_affinity.engine.types import (
 )
 from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.extraction import RequestKeys
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import Pool
 
 
@@ -424,6 +426,14 @@ class Engine:
     def device_uses(self, pools: Iterable[PoolId]) -> tuple[capacity.DeviceUse, ...]:
         """The devices of these affinity pools, with their capacity."""
         return tuple(capacity.device_uses(self._state, pools))
+
+    def down_nodes(self) -> frozenset[str]:
+        """The names of the nodes that are not ready, unreachable or out of service."""
+        return frozenset(self._state.down_nodes)
+
+    def stuck_holders(self, now: float, devices: Iterable[DeviceId]) -> tuple[tuple[DeviceId, Stuck], ...]:
+        """The holders of these devices that do not end."""
+        return tuple(stuck_on(self._state, devices, now))
 
     def waiting_pods(self) -> Iterator[Waiting]:
         """The refused pods by driver and cause, in steps. Events may be observed between two steps."""

@@ -503,6 +503,8 @@ class Holder:
 
 EXTRACTING: Final = "its keys are still being extracted"
 """The reason of a lock that will be known in a moment."""
+NODE_DOWN: Final = "its node is down"
+"""What views and commands say about a device with `DeviceLock.node_down`."""
 WITHDRAWN: Final = "it is in use, and its driver no longer publishes it; its claims keep it"
 """The reason of a held device that its complete pool does not list, or whose pool has no slices."""
 
@@ -519,6 +521,8 @@ class DeviceLock:
     capacity: tuple[tuple[str, str, str], ...]
     reason: str = ""
     closed_for: PodKey | None = None
+    node_down: bool = False
+    """Whether all nodes that reach the device are down."""
 
 
 @dataclass(frozen=True, slots=True)
