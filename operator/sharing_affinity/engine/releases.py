@@ -189,6 +189,8 @@ def _lost(state: ClusterState, claim: Claim, allocation: Allocation, pods: list[
         return f"node {node_name} is gone"
     if node_name is not None and all(is_repelled(p, state.nodes[node_name], ("NoExecute",)) for p in pods):
         return f"node {node_name} is tainted NoExecute"
+    if node_name in state.down_nodes and all(is_repelled(p, state.nodes[node_name]) for p in pods):
+        return f"node {node_name} is down"
     asked = {name: spec for request in claim.requests for name, spec in request.alternatives()}
     for result in allocation.results:
         pool = state.pools.get((result.driver, result.pool))
