@@ -208,6 +208,16 @@ class Cause(Enum):
         "see its Events with `kubectl describe pod`",
         Actor.OWNER,
     )
+    ON_DOWN_NODE = (
+        "node {node} of the pod is down",
+        "bring the node back; if it is gone for good, delete its Node object",
+        Actor.ADMINISTRATOR,
+    )
+    DOES_NOT_END = (
+        "the pod keeps its devices, because it does not end",
+        "check the kubelet and the driver on its node, and the pod's finalizers",
+        Actor.ADMINISTRATOR,
+    )
     MIXED_KEYS = (
         "the pod shares device {device} with claims that have other keys",
         "delete the pods of the claims that are named first",
@@ -438,6 +448,11 @@ class Cause(Enum):
         "correct or delete their workload",
         Actor.ADMINISTRATOR,
     )
+    HOLDERS_STUCK = (
+        "{holders} holder(s) of {devices} do not end",
+        "check their nodes, kubelets and finalizers; see docs/troubleshooting.md#a-holder-does-not-end",
+        Actor.ADMINISTRATOR,
+    )
     # A device on a node that the pod excludes. These stand beside the reasons of the nodes, too.
     HIDDEN_BY_SELECTOR = (
         "the pod's node selector ({labels}) excludes node {node}, where device {device} {state}",
@@ -534,6 +549,11 @@ class Cause(Enum):
     )
     TOO_LARGE = ("device has less {capacity} than the claim asks for", "ask for less", Actor.OWNER)
     IN_USE = ("device is in use", "wait until it is released, or add devices", Actor.NOBODY)
+    STUCK_HOLDER = (
+        "device has a holder that does not end",
+        "find the holder with `kubectl sharing-affinity locks`, and check its node, kubelet and finalizers",
+        Actor.ADMINISTRATOR,
+    )
     WITHDRAWN_DEVICE = (
         "device is in use, and driver {driver} no longer publishes it",
         "wait until it is released, or add devices",
@@ -570,6 +590,11 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     # A node.
+    NODE_DOWN = (
+        "node(s) were down (not ready, unreachable or out of service)",
+        "bring the nodes that are down back, or replace them",
+        Actor.ADMINISTRATOR,
+    )
     INSUFFICIENT = (
         "Insufficient {resource}",
         "wait until a node with matching devices has room for the pod",
@@ -764,6 +789,8 @@ def fold(
     advice = [correction.text for correction in corrections]
     if first.cause not in CORRECTABLE or all(correction.passing for correction in corrections):
         advice.append(first.advice)
+    if first.cause is not Cause.NODE_DOWN and Cause.NODE_DOWN() in counts:
+        advice.insert(0, Cause.NODE_DOWN.advice)
     listed = cut(listed, _BEFORE_CORRECTIONS) if corrections else listed
     return f"0/{total} nodes are available: {listed}. {sentences(*advice)}"
 

@@ -9,7 +9,7 @@ from sharing_affinity.api.findings import Actor, Cause
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
-from sharing_affinity.engine.reports.waiting import Category, Waiting
+from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting
 from sharing_affinity.inspection import bounds, unstarted_holders
 from sharing_affinity.inspection.preemption import pod_fields
 from sharing_affinity.inspection.simulation import JSON, Simulation
@@ -80,7 +80,8 @@ def _misfits(simulation: Simulation) -> Iterator[Waiting]:
     ours = {driver for driver, _ in simulation.engine.affinity_pools()}
     for key, finding in simulation.misfits.items():
         if driver := _driver_of(simulation, key, ours):
-            category = Category.SHORTAGE if finding.cause.actor is Actor.NOBODY else Category.USER
+            is_shortage = finding.cause.actor is Actor.NOBODY or finding.cause in OUTAGES
+            category = Category.SHORTAGE if is_shortage else Category.USER
             yield Waiting(driver, category, finding, 1, key)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
@@ -13,6 +14,8 @@ from sharing_affinity.nodes.usage import Load
 
 UNSCHEDULABLE_TAINT = NodeTaint("node.kubernetes.io/unschedulable", "", "NoSchedule")
 _EXCLUDING = ("NoSchedule", "NoExecute")
+_OF_CONDITIONS = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/")
+"""The prefixes of the taints that Kubernetes itself adds to a node that starts or fails."""
 
 
 def static_reason(pod: Pod, node: Node) -> Finding | None:
@@ -22,8 +25,19 @@ def static_reason(pod: Pod, node: Node) -> Finding | None:
     if (pod.node_selector or pod.node_affinity) and not selects(pod, node):
         return Cause.NODE_AFFINITY()
     if node.taints and is_repelled(pod, node):
-        return Cause.NODE_TAINT()
+        if not _is_only_down(pod, node):
+            return Cause.NODE_TAINT()
+        if pod.features <= node.features:
+            return Cause.NODE_DOWN()
     return None if pod.features <= node.features else Cause.NODE_FEATURES()
+
+
+def _is_only_down(pod: Pod, node: Node) -> bool:
+    """Whether a node is down, and the pod tolerates the taints that the node has when it is up."""
+    if not node.is_down:
+        return False
+    lasting = tuple(taint for taint in node.taints if not taint.key.startswith(_OF_CONDITIONS))
+    return not is_repelled(pod, replace(node, taints=lasting))
 
 
 def selects(pod: Pod, node: Node) -> bool:

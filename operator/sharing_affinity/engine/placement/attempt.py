@@ -74,8 +74,14 @@ class Attempt(NodeFit):
         """Begin a new attempt that may take what the named reservations have."""
         return self._with(self.view.overriding(override), self.is_excluded)
 
+    def on_live_nodes(self) -> Attempt:
+        """Begin a new attempt that uses no node that is down."""
+        live = LiveAttempt(self.state, self.reader, self.pod_claims, self.now, self.view, self.is_excluded)
+        live.ordinary = self.ordinary
+        return live
+
     def _with(self, view: View, is_excluded: IsExcluded | None, pods: Population | None = None) -> Attempt:
-        return Attempt(self.state, self.reader, self.pod_claims, self.now, view, is_excluded, pods)
+        return type(self)(self.state, self.reader, self.pod_claims, self.now, view, is_excluded, pods)
 
     def retry_at(self) -> float | None:
         """When time alone may change the verdict on a node that was tried."""
@@ -176,3 +182,10 @@ class Attempt(NodeFit):
             who = ", ".join(claim.meta.name for claim in claims)
             raise NodeError(Cause.ORDINARY_CLAIMS(claims=who) if others else Cause.INSUFFICIENT(resource=who))
         self.ordinary[node.name] = solution._replace(results=solution.results[: len(others)])
+
+
+class LiveAttempt(Attempt):
+    """The attempt of a plan. It counts on no node that is down, also if the pod tolerates its taints."""
+
+    def fixed(self, node: Node) -> Finding | None:
+        return super().fixed(node) or (Cause.NODE_DOWN() if node.name in self.state.down_nodes else None)

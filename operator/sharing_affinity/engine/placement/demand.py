@@ -103,9 +103,9 @@ class Demand:
 
     def _has_clean(self, pod: Pod, matches: Matches, wanted: int) -> bool:
         """Whether the nodes that a pod may use have this many clean devices."""
-        nodes = self._state.nodes
+        nodes, down = self._state.nodes, self._state.down_nodes
         for place in matches.where.places.values():
-            node = nodes.get(place.node) if place.clean_devices else None
+            node = nodes.get(place.node) if place.clean_devices and place.node not in down else None
             if not place.node or (node is not None and static_reason(pod, node) is None):
                 wanted -= place.clean_devices
                 if wanted <= 0:

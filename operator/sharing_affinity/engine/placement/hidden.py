@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.attempt import Attempt, LiveAttempt
 from sharing_affinity.engine.placement.contest import Winner
 from sharing_affinity.engine.placement.node_choice import best_fitting
 from sharing_affinity.engine.placement.node_order import choose
@@ -26,7 +26,7 @@ def hidden_device(attempt: Attempt) -> Finding | None:
         relaxed.insert(0, replace(pod, node_selector=others))
     for pod_claims in (replace(attempt.pod_claims, pod=one) for one in relaxed):
         winner = best_fitting(
-            Attempt(state, reader, pod_claims, attempt.now), choose(state, reader, pod_claims)
+            LiveAttempt(state, reader, pod_claims, attempt.now), choose(state, reader, pod_claims)
         )
         if winner is not None:
             return None if selects(pod, winner.node) else _describe(attempt, pod, winner)

@@ -31,7 +31,15 @@ from sharing_affinity.nodes.preemption import Victims
 
 
 def best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
-    """Choose a node that fits without preemption."""
+    """Choose a node that fits without preemption. A down node that the pod tolerates is the last choice."""
+    winner = _best_fitting(attempt, choice)
+    if winner is not None and winner.node.meta.name in attempt.state.down_nodes:
+        with suppress(Abort):  # an extractor fails on a node that the pod does not need
+            return _best_fitting(attempt.on_live_nodes(), choice) or winner
+    return winner
+
+
+def _best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
     state, pod = attempt.state, attempt.pod
     if not state.options.scoring:
         return _first(attempt, (node for node, _ in ordered(state, pod, choice, attempt.now)))
@@ -139,6 +147,8 @@ def _standing(score: NodeScore) -> tuple[int, int, float, float, str]:
 
 def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping[str, int]) -> str:
     options = attempt.state.options
+    if rival.node in attempt.state.down_nodes and own.node not in attempt.state.down_nodes:
+        return f"node {rival.node} is down"
     if own.node == attempt.pod.nominated_node:
         return "the pod is nominated for it"
     if not options.scoring:

@@ -30,7 +30,7 @@ from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement import bind_order, hand_over, node_choice, refusal
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.attempt import Attempt, LiveAttempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.queue.extraction_queue import Awaited
@@ -108,7 +108,9 @@ class Placer:
             pod_claims = self.reader.open(key)
             if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
                 view = self._make_way(pod_claims.pod, world, now)
-                return work(Attempt(state, self.reader, pod_claims, state.soon(now) if soon else now, view))
+                return work(
+                    LiveAttempt(state, self.reader, pod_claims, state.soon(now) if soon else now, view)
+                )
         return None
 
     def _make_way(self, pod: Pod, world: WhatIf, now: float) -> View:

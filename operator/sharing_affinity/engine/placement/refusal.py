@@ -8,6 +8,7 @@ from typing import Final
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
+from sharing_affinity.engine.placement import outages
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Choice
 from sharing_affinity.engine.placement.pod_claims import Alternative
@@ -47,6 +48,10 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
             attempt.search(node)
     if len(left) > detail:
         rest[_nothing_to_join(attempt) if choice.only_joins else Cause.CLOSED()] = len(left) - detail
+    if detail and attempt.state.down_nodes:
+        outages.examine_down_nodes(attempt, detail)
+    if detail and (attempt.state.terminating or attempt.state.down_nodes):
+        outages.blame_stuck_holders(attempt)
     none = len(nodes) - len(verdicts) - sum(rest.values())
     if none > 0:
         rest[Cause.NO_DEVICE()] = none

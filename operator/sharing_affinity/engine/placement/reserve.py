@@ -1,7 +1,8 @@
 """The reserve of clean devices, which spreading and preferred keys must leave to other settings.
 
 Only devices that the pod could get count. The index has sums over all matching devices, so the others are
-subtracted: those on nodes that exclude the pod or are too small, and devices that are tainted or too small.
+subtracted: those on nodes that are down, exclude the pod or are too small, and devices that are tainted or
+too small.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class _Exclusion:
     pod: Pod = field(compare=False)
 
     def group_of(self, node: Node) -> bool | None:
-        return None if static_reason(self.pod, node) is None else True
+        return True if node.is_down or static_reason(self.pod, node) else None
 
 
 @dataclass(frozen=True)
@@ -51,7 +52,7 @@ def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeInd
     only, _ = allowed_nodes(state, pod, ())
     fit = NodeFit(pod, state.population, {})
     if only is not None and len(only) <= _FEW and not where.remote:
-        nodes = filter(None, map(state.nodes.get, only))
+        nodes = (node for node in map(state.nodes.get, only) if node and node.name not in state.down_nodes)
         names = (node.name for node in nodes if not (static_reason(pod, node) or fit.shortage(node)))
         usable = [_usable(place, spec) for _, place in _places(where, names)]
         devices, clean = sum(count for count, _ in usable), sum(count for _, count in usable)

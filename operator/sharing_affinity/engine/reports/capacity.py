@@ -33,6 +33,7 @@ class Obstacle(StrEnum):
     WITHHELD_POOL = "WithheldPool"
     WITHDRAWN = "Withdrawn"
     UNKNOWN_LOCK = "UnknownLock"
+    DOWN_NODE = "DownNode"
     CORDONED = "Cordoned"
     TAINTED = "Tainted"
     CORDONED_NODE = "CordonedNode"
@@ -118,19 +119,28 @@ def device_uses(state: ClusterState, pools: Iterable[PoolId]) -> Iterator[Device
             continue
         usable = pool is not None and pool.usable and accepts(state, pool)
         listed = {entry.name: entry for entry in pool.listed} if pool is not None else {}
+        cut_off = state.cut_off(pool_id)
         for name, entry in listed.items():
             device = (*pool_id, name)
             occupancy, node = state.ledger.occupancy(device), entry.device.node_name or entry.slice.node_name
-            obstacle = _obstacle(state, entry, occupancy, node) if usable else Obstacle.WITHHELD_POOL
+            obstacle = (
+                _obstacle(state, entry, occupancy, node, name in cut_off)
+                if usable
+                else Obstacle.WITHHELD_POOL
+            )
             yield DeviceUse(device, node, obstacle, occupancy, _capacity(pool_id[0], entry, occupancy))
         obstacle = Obstacle.WITHDRAWN if pool is None or pool.complete else Obstacle.UNKNOWN_LOCK
         for device in ((*pool_id, name) for name in unpublished(state.ledger, pool_id, pool)):
             yield DeviceUse(device, "", obstacle, state.ledger.occupancy(device))
 
 
-def _obstacle(state: ClusterState, entry: PoolDevice, occupancy: Occupancy, node: str) -> Obstacle | None:
+def _obstacle(
+    state: ClusterState, entry: PoolDevice, occupancy: Occupancy, node: str, is_cut_off: bool
+) -> Obstacle | None:
     if occupancy.state is LockState.UNRECONSTRUCTABLE:
         return Obstacle.UNKNOWN_LOCK
+    if is_cut_off:
+        return Obstacle.DOWN_NODE
     if taints := [taint.key for taint in entry.taints if taint.blocks_operator]:
         return Obstacle.CORDONED if CORDON.key in taints else Obstacle.TAINTED
     return Obstacle.CORDONED_NODE if node in state.nodes and state.nodes[node].unschedulable else None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.api import Extractor, Quantity, names, quantity
@@ -60,6 +61,8 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
         )
         for name in here
     )
+    if cut_off := state.cut_off(pool_id):
+        rows = tuple(replace(row, node_down=row.device in cut_off) for row in rows)
     if pool is None:
         message = "no slice of it is there, and its holders keep their devices; it comes back with its driver"
         return PoolLocks(*pool_id, 0, "", False, GONE, message, (), rows)

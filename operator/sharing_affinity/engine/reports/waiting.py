@@ -52,12 +52,14 @@ _TRANSIENT: Final = (
 )  # fmt: skip
 _REPELLED: Final = (Cause.POD_ANTI_AFFINITY, Cause.EXISTING_ANTI_AFFINITY, Cause.SPREAD)
 """The pod's own rules, which a further node satisfies."""
+OUTAGES: Final = (Cause.NODE_DOWN, Cause.STUCK_HOLDER)
+"""An administrator has to act, but the pod lacks a device as in any other shortage."""
 _NO_ROOM: Final = (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS)
 _CROWDED: Final = (*_NO_ROOM, Cause.HOST_PORTS, Cause.VOLUME_LIMIT, *_REPELLED)
 _CLOSEST_FIRST: Final = (
     # The pod passed the checks of the node, and its claim suits a device.
-    Cause.TAINTED_LATELY, Cause.LOCK_LIMIT, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT,
-    Cause.KEPT_FOR_SUCCESSORS, Cause.TOGETHER,
+    Cause.TAINTED_LATELY, Cause.LOCK_LIMIT, *OUTAGES, Cause.LOCKED, Cause.NO_CAPACITY, Cause.IN_USE,
+    Cause.KEPT_OUT, Cause.KEPT_FOR_SUCCESSORS, Cause.TOGETHER,
     # It passed the checks of the node.
     Cause.NOT_ACCEPTED,
     Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_LOCK, Cause.UNKNOWN_LOCK, Cause.DEVICE_TAINT, Cause.NO_POOL,
@@ -143,7 +145,7 @@ def _category(answer: Unplaced | NotServed, cause: Cause, driver: str) -> Catego
         return Category.USER  # no member was refused by nodes, so each has a problem of its own
     if cause in _NO_ROOM and not _awaits(answer, hints.room_on("")):
         return Category.USER  # the pod is too large for an empty node
-    return Category.SHORTAGE if cause in _REPELLED else _OF_ACTOR[cause.actor]
+    return Category.SHORTAGE if cause in _REPELLED or cause in OUTAGES else _OF_ACTOR[cause.actor]
 
 
 class _Drivers:

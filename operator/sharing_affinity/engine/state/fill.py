@@ -143,6 +143,8 @@ class Fill:
             cpu, memory = cpu + pod.requests.get("cpu", 0), memory + pod.requests.get("memory", 0)
         sizes = _rounded(node.allocatable.get("cpu", 0)), _rounded(node.allocatable.get("memory", 0))
         node_type = NodeType(number, driver, _model(pools[0].devices[0].device), *sizes)
+        if node.taints and node.is_down:
+            return Devices(node_type, 0, 0, used, cpu, memory)
         return Devices(node_type, clean, limited - used, used, cpu, memory)
 
     def _count(self, name: str, devices: Sequence[Devices], step: int) -> None:

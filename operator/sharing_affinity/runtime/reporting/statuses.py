@@ -11,7 +11,7 @@ from sharing_affinity.api import quantity, reasons
 from sharing_affinity.api.keys import cut
 from sharing_affinity.api.reasons import ExtractorReason
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks, SliceStatus
-from sharing_affinity.engine.types import WITHDRAWN
+from sharing_affinity.engine.types import NODE_DOWN, WITHDRAWN
 from sharing_affinity.extraction import Failure
 
 HOLDERS: Final = 16
@@ -27,7 +27,8 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     """The ``status`` of a pool's view, without times."""
     # Held devices come first, because people look for these.
     devices = sorted(locks.devices, key=lambda device: (not device.holders, _natural(device.device)))
-    states = [device.state for device in devices]
+    # A device without holders on a down node is not clean for any pod.
+    states = [DeviceState.UNKNOWN if one.node_down and not one.holders else one.state for one in devices]
     status: dict[str, Any] = {
         "generation": locks.generation,
         "keys": [name[:63] for name, _ in locks.extractors][:256],
@@ -116,9 +117,10 @@ def make_condition(kind: str, status: bool, reason: str, message: str) -> dict[s
 
 
 def _summary(device: DeviceLock) -> str:
+    marks = ["closed"] * bool(device.closed_for) + ["node down"] * device.node_down
     if not device.holders:
-        return f"{device.device} (closed)" if device.closed_for else ""
-    count = f"{len(device.holders)}, closed" if device.closed_for else len(device.holders)
+        return f"{device.device} ({', '.join(marks)})" if marks else ""
+    count = ", ".join([str(len(device.holders)), *marks])
     if device.state is DeviceState.LOCKED:
         lock = " ".join(f"{key}={cut(value, 40)}" for key, value in device.keys)
         return f"{device.device} {lock} ({count})"
@@ -154,14 +156,15 @@ def _device(device: DeviceLock) -> dict[str, Any]:
     }
     if device.closed_for:
         view["closed"] = True  # without the pod: more people may read pools than pods
-    if device.reason:
-        view["message"] = cut(device.reason, 1024)
+    if texts := [NODE_DOWN] * device.node_down + [device.reason] * bool(device.reason):
+        view["message"] = cut("; ".join(texts), 1024)
     if device.state is DeviceState.LOCKED:
         view["lock"] = {key: cut(value, VALUE) for key, value in device.keys}
     if device.capacity:
         view["capacity"] = {name: total for name, _, total in device.capacity[:64]}
         view["freeCapacity"] = {
-            name: _free(consumed, total) for name, consumed, total in device.capacity[:64]
+            name: "0" if device.node_down else _free(consumed, total)
+            for name, consumed, total in device.capacity[:64]
         }
     return view
 

@@ -2,6 +2,7 @@
 
 import pytest
 from harness import objects as o
+from harness.outages import TOLERANT, taints
 from harness.placements import Zones
 
 TAINT = {"key": "team", "value": "other", "effect": "NoSchedule"}
@@ -9,6 +10,7 @@ OURS = {"team": "ours"}
 # What keeps the pods off the further nodes: their spec, their device, and the spec of the pods.
 APART = {
     "taint": ({"taints": [TAINT]}, {}, {}),
+    "down, and tolerated": ({"taints": taints()}, {}, TOLERANT),
     "cordon": ({"unschedulable": True}, {}, {}),
     "selector": ({}, {}, {"nodeSelector": OURS}),
     "small node": ({"allocatable": {"cpu": "500m"}}, {}, o.cpu("1")),

@@ -4,6 +4,7 @@ import pytest
 from harness import objects as o
 from harness.capacity import holder, samples
 from harness.controllers import controller
+from harness.outages import set_taints, taints
 from harness.worlds import World, nics
 from prometheus_client import generate_latest
 
@@ -67,6 +68,15 @@ def test_the_cordon_of_a_node_counts_without_a_change_of_its_pool():
         leader.reporting.observed(NODES, [Upsert(node)])
         leader.update()
         assert leader["unusable_devices"] == wanted
+
+
+def test_the_figures_follow_a_node_that_goes_down_and_returns():
+    world = nics()
+    leader = Leader(world)
+    for found, state in ((taints(), "unusable"), ([], "clean")):
+        leader.update(*set_taints(world, "node-a", found).pools)
+        assert leader["devices"] == {(state,): 2}
+        assert leader["unusable_devices"] == ({("DownNode",): 2} if found else {})
 
 
 def test_waiting_pods_are_counted_in_slices_while_leading(monkeypatch):
