@@ -47,7 +47,11 @@ def add_times(parser: argparse._ActionsContainer) -> None:
             "--close-after",
             "close a device also to younger pods of equal priority after this long (default: 1m)",
         ),
-        ("--reopen-after", "open a closed device if no holder has left for this long (default: 5m)"),
+        (
+            "--reopen-after",
+            "open a closed device if no holder has left for this long, and count on no pod that outlasts its "
+            "grace period by this long (default: 5m)",
+        ),
         (
             "--eviction-deadline",
             "repeat refused evictions, or wait for a missing node or pool, for this long (default: 2m)",

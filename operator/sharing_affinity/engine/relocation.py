@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.evaluations import Steps, at_once, catch_up
-from sharing_affinity.engine.placement.attempt import Attempt, IsExcluded
+from sharing_affinity.engine.placement.attempt import Attempt, IsExcluded, LiveAttempt
 from sharing_affinity.engine.placement.contest import Winner
 from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
@@ -127,7 +127,7 @@ class Relocation:
         ranked = pod if priority is None else replace(pod, priority=priority)
         view = View(self.state.reservations, ranked, self._now)
         self._world.keep_room(view.places)
-        return Attempt(self.state, reader, pod_claims, self._soon, view, is_excluded)
+        return LiveAttempt(self.state, reader, pod_claims, self._soon, view, is_excluded)
 
     def arrive(self, mover: Mover, attempt: Attempt, winner: Winner) -> Move:
         pod_claims, node = attempt.pod_claims, winner.node.name

@@ -11,6 +11,8 @@ from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from typing import Final
 
 from sharing_affinity.api import Pod, parse_node, parse_pod, quantity
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.keys import some
 from sharing_affinity.checks.dry_run import CLASS_NEEDS_QUOTA, dry_run
 from sharing_affinity.checks.preflight.workloads import Workload
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WRONG, Finding
@@ -105,7 +107,14 @@ async def nodes(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[
     """Report workloads that the labels and taints of all nodes exclude."""
     known = [parse_node(raw) for raw in await snapshot.read(client, (NODES,))]
     for workload in workloads:
-        if known and all(static_reason(workload.pod, node) for node in known):
+        reasons = [static_reason(workload.pod, node) for node in known if not node.is_down]
+        down = [
+            n.name for n in known if n.is_down and static_reason(workload.pod, n) in (None, Cause.NODE_DOWN())
+        ]
+        if down and all(reasons):
+            found = f"every node that pods of {workload.name} can use is down: {some(sorted(down))}"
+            yield Finding("nodes", WRONG, found, Cause.NODE_DOWN.advice)
+        elif known and all(reasons):
             found = f"every node is cordoned, tainted or not selected for pods of {workload.name}"
             yield Finding("nodes", WRONG, found, f"change tolerations or nodeSelector, {_AGAIN}")
 

@@ -85,8 +85,11 @@ class Trial:
         """Decide on a new pod like ``pod``, with new claims for those that the state does not know.
 
         The copy has the node constraints of the pod. It needs no resources, volumes or other pods, because an
-        adoption changes nothing about these. With ``keep``, a placement takes its devices.
+        adoption changes nothing about these. With ``keep``, a placement takes its devices, and none of them
+        is on a node that is down.
         """
+        for node in sorted(self.state.down_nodes) if keep else ():
+            self.state.routes["Node"].remove(("", node), _NOW)
         namespace, tag = pod.meta.namespace, f"copy-{next(self._serial)}"
         new: dict[str, Claim] = {}
         named: list[PodClaim] = []

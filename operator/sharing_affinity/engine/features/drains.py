@@ -28,6 +28,7 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
 from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId
@@ -96,6 +97,8 @@ class DrainSearch:
         """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
         if self._repacker is not None:
             return self._repacker.movers(lock, device)
+        if any(stuck_on(self._state, [device.id], self._now)):
+            return []
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
         pods = [*map(self._state.workloads().replacement, evictable_pods(self._state, device.id))]
         movers = [mover_of(self._state, pod) for pod in pods if isinstance(pod, Pod)]

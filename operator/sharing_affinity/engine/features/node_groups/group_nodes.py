@@ -7,6 +7,7 @@ from typing import Final
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.nodes import DOWN_TAINTS, NOT_READY
 from sharing_affinity.api.placeholders import ASK, KEEP
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.resources import Amounts
@@ -16,7 +17,6 @@ from sharing_affinity.nodes import Load
 from sharing_affinity.pools import Pool
 
 _REMOVAL_TAINTS: Final = ("karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler")
-_UNREACHABLE: Final = "node.kubernetes.io/unreachable"
 
 
 def members(state: ClusterState, group: NodeGroup) -> list[Node]:
@@ -70,8 +70,13 @@ def is_out_of_service(state: ClusterState, node: Node) -> bool:
     """Whether a node has started, and then has died or had a device drained."""
     devices = [device for pool in own_pools(state, node) if pool.affinity for device in pool.devices]
     drained = any(taint.key == CORDON.key for device in devices for taint in device.taints)
-    started = bool(devices) or any(pod.claims for pod in state.usage.load(node.name).pods.values())
-    return drained or (started and any(taint.key == _UNREACHABLE for taint in node.taints))
+    if drained or not node.is_down:
+        return drained
+    users = [pod for pod in state.usage.load(node.name).pods.values() if pod.claims]
+    if any(taint.key in DOWN_TAINTS and taint.key != NOT_READY for taint in node.taints):
+        return bool(devices or users)
+    # A new node is not ready either, and its driver and DaemonSets may run before it is.
+    return any(pod.phase == "Running" and not is_overhead(pod) for pod in users)
 
 
 def not_coming(state: ClusterState, groups: NodeGroups, group: NodeGroup) -> set[str]:

@@ -23,6 +23,7 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.stuck import is_stuck, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Reason, Unplaced
 from sharing_affinity.locks import DeviceId
@@ -48,9 +49,11 @@ def without(
     attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
 ) -> Outcome | None:
     """Place a pod on a node as if holders and victims were gone. If the node has no room for it, the attempt
-    gets the verdict. Raises `Abort`."""
-    state, own = attempt.state, attempt.pod.key
+    gets the verdict. What is stuck stays. Raises `Abort`."""
+    state, own, now = attempt.state, attempt.pod.key, attempt.view.now
     gone = [holder for holder in holders if all(pod.key != own for pod in holder.pods)]
+    gone = [holder for holder in gone if not stuck_users(state, holder.claim, now)]
+    victims = [pod for pod in victims if not is_stuck(state, pod, now)]
     pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
     with WhatIf(state) as world:
         for pod in pods.values():
@@ -58,6 +61,8 @@ def without(
         after = attempt.again()
         if (preempted := Victims() if after.fits(node) else after.victims(node)) is None:
             attempt.verdicts |= after.verdicts
+            return None
+        if any(is_stuck(state, pod, now) for pod in preempted.pods):
             return None
         shortage = after.verdicts[node.name].reason if preempted.pods else None
         for uid in {*(holder.claim.meta.uid for holder in gone), *claims_of(state, pods.values())}:

@@ -30,6 +30,7 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.relocation import Move
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
+from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
@@ -189,7 +190,7 @@ class Planner:
         return (names[start:] + names[:start])[::-1]
 
     def _held(self, node: Node) -> dict[DeviceId, list[Holder]]:
-        """Find the held devices of a node that the pod matches."""
+        """Find the held devices of a node that the pod matches, and may ever get."""
         state = self._state
         held = (
             candidate.id
@@ -200,7 +201,11 @@ class Planner:
             for candidate in state.device_index.candidates(node_pool, way.device_class, way.spec)
             if state.ledger.occupancy(candidate.id).holds and not self._is_taken(candidate.id)
         )
-        return {device: holders_of(state, [device]) for device in held}
+        found = {device: holders_of(state, [device]) for device in held}
+        for device in {device for device, _ in stuck_on(state, found, self._attempt.view.now)}:
+            if not self._has_own_keys(device):
+                del found[device]  # it keeps its lock, whoever else leaves
+        return found
 
     def _needs_help(self, node: Node) -> bool:
         """Whether the pod could use the node, and lacks devices there."""

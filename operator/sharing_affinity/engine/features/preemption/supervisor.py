@@ -6,6 +6,7 @@
 | closing  | evictions become possible                            | evicting |           |
 | closing  | its node or pool is away                             | paused   |           |
 | closing  | no holder has left for `reopen_after`                | none     | STALLED   |
+| both     | its node is down, or a holder in its way is stuck    | failed   | UNFIT     |
 | evicting | a check fails after a victim has begun to end        | paused   |           |
 | evicting | a victim is still live after `eviction_deadline`     | failed   | REFUSED   |
 | evicting | victims outlast their grace period by `reopen_after` | failed   | STALLED   |
@@ -54,6 +55,7 @@ from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.types import (
     Changes,
     Ending,
@@ -236,11 +238,14 @@ class Supervisor:
         problem = away or self._admission.attempt(
             pod.key, now, partial(self._problem, plan, execution), soon=True
         )
-        plan.pause(_UNFIT if problem is None else problem, now)
+        lost = _loss(state, plan, now) if problem != "" else ""
+        plan.pause(lost or (_UNFIT if problem is None else problem), now)
         if told != (plan.problem, plan.preempted) and pod.key in state.pending:
             state.pending.put(pod)  # its answer has changed
         if plan.problem and outranked:
             return Ending.OUTRANKED
+        if lost:
+            return Ending.UNFIT
         patient = has_evicted(state, plan) if content.victims else away and plan.like is not None
         patient = patient and (bool(away) or not execution.is_stranded())
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
@@ -341,6 +346,13 @@ class Supervisor:
 
 def _named(pods: list[Pod]) -> tuple[Victim, ...]:
     return tuple(Victim(*pod.key, pod.meta.uid) for pod in pods)
+
+
+def _loss(state: ClusterState, plan: Plan, now: float) -> str:
+    """Say why a pause would not help a plan that has failed its check."""
+    if plan.content.node in state.down_nodes:
+        return f"node {plan.content.node} is down"
+    return "a holder does not end" if any(stuck_on(state, plan.devices, now)) else ""
 
 
 def _absence(state: ClusterState, plan: Plan, moves: Sequence[Place]) -> str:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.workloads.reader import Replicas, Workloads
 
 
@@ -32,9 +32,8 @@ def missing(state: ClusterState, replicas: Replicas) -> int:
 def _leaving(state: ClusterState, now: float) -> dict[str, tuple[list[Holder], list[Pod]]]:
     """By node, the claims whose pod has ended, and the pods that are ending and not stuck."""
     found: dict[str, tuple[list[Holder], list[Pod]]] = {}
-    overdue = now - state.options.reopen_after
     for pod in map(state.pods.__getitem__, state.terminating):
-        if pod.meta.deleting and (parse_time(pod.meta.deletion_time) or now) > overdue:
+        if pod.meta.deleting and not is_stuck(state, pod, now):
             found.setdefault(pod.node_name, ([], []))[1].append(pod)
     devices = {device for key in state.idle for device in state.ledger.devices_of(state.claims[key].meta.uid)}
     for holder in holders_of(state, devices):

@@ -51,6 +51,7 @@ from sharing_affinity.engine.relocation import (
 )
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.never_started import starts_no_pod
+from sharing_affinity.engine.state.stuck import stuck_on, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.reader import RECENT, Stay
 from sharing_affinity.locks import DeviceId, Hold
@@ -155,6 +156,8 @@ class Repacker:
         pods = evictable_pods(self._state, device.id)
         if not all(map(is_movable, pods)) or any(is_doomed(self._state, pod) for pod in pods):
             return []
+        if any(stuck_on(self._state, [device.id], self._now)):
+            return []
         if any(device.id in self._past.origins.get(pod.meta.uid, ()) for pod in pods):
             return []  # it has returned after a move that failed
         elsewhere: set[str] = set()
@@ -195,6 +198,8 @@ class Repacker:
         with WhatIf(state) as world:
             relocation = Relocation(state, self._placer, world, attempt.view.now, attempt.now)
             for holder in (holder for holder in holders_of(state, devices) if holder.ending):
+                if stuck_users(state, holder.claim, self._now):
+                    continue
                 relocation.leave(mover_of(state, pod) for pod in holder.leaving)
                 world.hold(holder.claim.meta.uid, ())
             world.count(attempt.pod, node.name)

@@ -25,6 +25,7 @@ from sharing_affinity.engine.relocation import Move, Mover, Relocation
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.stuck import is_stuck, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import service_of
@@ -40,7 +41,7 @@ class Rehearsal:
     def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, waiter: Pod, now: float) -> None:
         self._state, self._placer, self._world, self._waiter = state, placer, world, waiter
         self._relocation = Relocation(state, placer, world, now, state.soon(now))
-        self._claims = state.open_claims(waiter)
+        self._claims, self._now = state.open_claims(waiter), now
         self._left: set[PodKey] = set()
         self._cleaned: set[DeviceId] = set()
         self.closed: set[DeviceId] = set()
@@ -92,9 +93,12 @@ class Rehearsal:
         self._left_in_step -= 1
 
     def leave(self, pods: Iterable[Pod]) -> None:
+        """Take pods away with the claims that end with them. What is stuck stays."""
         for pod in pods:
+            if is_stuck(self._state, pod, self._now):
+                continue
             self._left.add(pod.key)
-            claims = self._state.claims_of(pod)
+            claims = (c for c in self._state.claims_of(pod) if not stuck_users(self._state, c, self._now))
             ending = (c for c in claims if all(one.key in self._left for one in self._state.live_pods(c)))
             leave = partial(self._relocation.leave, [Mover(pod, tuple(ending))])
             self._recall(pod.node_name)

@@ -18,6 +18,7 @@ from sharing_affinity.engine.features.rollouts.rehearsal import STEP, Rehearsal
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.removal_order import removal_key
 from sharing_affinity.locks import DeviceId
@@ -74,7 +75,9 @@ class Remedies:
         elif not unplaced:
             if rollout.unavailable is not None:
                 found.append(f"set maxUnavailable to {max(needed, rollout.unavailable + 1)}")
-            found.append("use the strategy Recreate")
+            # Recreate makes no new pod before all old ones have ended.
+            if not any(is_stuck(self._state, pod, self._now) for pod in (*rollout.old, *rollout.ending)):
+                found.append("use the strategy Recreate")
         if (rollout.unavailable is not None or unplaced) and (
             devices := (yield from self._devices_for(lacking))
         ):
@@ -167,7 +170,7 @@ class Remedies:
         fit_alone, rivals = True, 0
         for name in sorted((waiting | old.keys()) & nodes.keys()):
             yield
-            if name not in self._state.nodes:
+            if name not in self._state.nodes or name in self._state.down_nodes:
                 continue
             with self._rehearsal() as rehearsal:
                 if surges and rehearsal.arrive(nodes[name], patient=True):

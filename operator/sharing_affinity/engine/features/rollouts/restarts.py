@@ -1,7 +1,8 @@
 """Reserves the devices that the pods of a workload have left for the next pods of that workload.
 
 1. A share is reserved from when its pod begins to end, while the controller wants further pods. A controller
-   that cannot be read is taken to want them. The victims of a plan reserve nothing.
+   that cannot be read is taken to want them. The victims of a plan reserve nothing, and neither do stuck
+   pods. No device of a node that is down is reserved.
 2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
 3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
    none may lock it against one of higher priority.
@@ -29,6 +30,7 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import RECHECK, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.workloads.objects import revision_of, service_of
 from sharing_affinity.engine.workloads.reader import RECENT
 from sharing_affinity.locks import DeviceId, Hold
@@ -152,7 +154,7 @@ class Restarts:
         if pod is None or not (pod.claims and pod.node_name):
             return
         if _ends(pod):
-            if not (before and _ends(before)):
+            if not (before and _ends(before)) and not is_stuck(self._state, pod, now):
                 overdue = min(parse_time(pod.meta.deletion_time) or now, now + pod.grace)
                 self._leave(pod, self._state.claims_of(pod), overdue, now)
         elif self.by_workload and (workload := service_of(pod)) in self.by_workload:
@@ -181,6 +183,8 @@ class Restarts:
             held = state.ledger.holds_of(claim.meta.uid)
             for device in dict.fromkeys(device for device, _ in held):
                 if (pool := state.pools.get(device[:2])) is not None and pool.affinity:
+                    if device[2] in state.cut_off(pool.id):
+                        continue
                     kept = self._reserve(pod, workload, device, now)
                     if claim.meta.uid not in kept.left:
                         kept.grown_at = now
@@ -232,8 +236,19 @@ class Restarts:
         self._swept_at, views = now, self._state.workload_objects.views
         for workload, progress in self._progress.items():
             progress.min_ready = getattr(views.get(workload), "min_ready", progress.min_ready)
+        if self._state.down_nodes:
+            self._forget_down_nodes(now)
         self._release([kept for kept in self._all() if now >= kept.until()])
         self._trim(now)
+
+    def _forget_down_nodes(self, now: float) -> None:
+        """Await no pod on a node that is down, and keep no device there."""
+        state = self._state
+        for workload, progress in self._progress.items():
+            for pod in state.workload_objects.pods_of(workload) if progress.awaited else ():
+                if pod.meta.uid in progress.awaited and is_stuck(state, pod, now):
+                    progress.note(pod.meta.uid, now, now)
+        self._release([k for k in self._all() if k.devices[0][2] in state.cut_off(k.devices[0][:2])])
 
     def _trim(self, now: float) -> None:
         """Keep the most important and newest clean devices that the lock limits allow."""
