@@ -1,6 +1,6 @@
-"""What the pods of a cluster add to ``locks``: reservations, and holders that never started.
+"""What pods and nodes add to ``locks``: reservations, down nodes, and holders that never start or end.
 
-Pods are listed again and not watched, because the ClusterRole sharing-affinity-view may only list them.
+They are listed again and not watched, because the ClusterRole sharing-affinity-view may only list pods.
 """
 
 from __future__ import annotations
@@ -11,26 +11,27 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any, Final
 
-from sharing_affinity.api import Pod, parse_pod
+from sharing_affinity.api import parse_node
 from sharing_affinity.engine import Engine, PoolLocks
 from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Options, makes_plans
-from sharing_affinity.inspection import leadership, reservations, unstarted_holders
+from sharing_affinity.inspection import (
+    down_nodes,
+    holder_pods,
+    leadership,
+    reservations,
+    stuck_holders,
+    unstarted_holders,
+)
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.manifests.workloads.workload import valid
-from sharing_affinity.runtime.kube import kinds, snapshot, workloads
+from sharing_affinity.runtime.kube import workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 
 _PAUSE: Final = 2.0
 _SHARE: Final = 0.1
 """Minimum seconds between two lists, and their maximum share of the time."""
-_NOT_FINISHED: Final = "status.phase!=Succeeded,status.phase!=Failed"
-
-
-def _has_claims(raw: dict[str, Any]) -> bool:
-    return bool(
-        raw["spec"].get("resourceClaims") or (raw.get("status") or {}).get("extendedResourceClaimStatus")
-    )
 
 
 class LockPods:
@@ -40,56 +41,67 @@ class LockPods:
         self._client, self._namespace, self._engine = client, namespace, engine
         self.reserved: tuple[Reserved, ...] = ()
         self.unstarted: unstarted_holders.Unstarted = {}
+        self.stuck: stuck_holders.StuckHolders = {}
+        self._down: set[DeviceId] = set()
         self.unseen: list[dict[str, Any]] = []
 
     async def read(self, options: Options) -> None:
-        """Read the pods, unless there can be no plan and no holder. Raises `ApiError`, `NoAnswerError`."""
+        """Read nodes, and pods if a plan or holder can exist. Raises `ApiError`, `NoAnswerError`."""
         claims = [claim for claim in self._engine.inventory().claims if claim.allocation is not None]
         means = ["devices may be closed for pods that are not seen here"] if makes_plans(options) else []
         means += ["restarts, and holders that never started, may not be shown"] if claims else []
-        if not means:
-            self.reserved, self.unstarted, self.unseen = (), {}, []
-            return
-        sight = await snapshot.look(self._client, [kinds.PODS], self._namespace, _NOT_FINISHED)
-        pods, now = list(valid(parse_pod, filter(_has_claims, sight.objects))), self._client.server_time
-        self.reserved = (
-            await self._reserved(options, pods, now) if any(p.plan or p.meta.deleting for p in pods) else ()
+        nodes = list(valid(parse_node, await down_nodes.nodes(self._client)))
+        pods, unseen = await holder_pods.read(self._client, self._namespace, claims) if means else ([], ())
+        now = self._client.server_time
+        reserved: tuple[Reserved, ...] = ()
+        stuck: stuck_holders.StuckHolders = {}
+        down: set[DeviceId] = set()
+        ending = any(p.plan or p.meta.deleting or p.finished for p in pods) or any(
+            c.meta.deleting for c in claims
         )
+        if ending or any(node.is_down for node in nodes):
+            engine = reservations.with_pods(self._engine, options, pods, now, nodes)
+            objects = engine.workloads.objects
+            objects.note(await workloads.read(self._client, [*objects.wanted]), float("inf"))
+            reserved = engine.reservations(now)
+            stuck = stuck_holders.find(engine, now, sees_all_pods=not unseen)
+            down = {
+                (t.driver, t.pool, d.device) for t in engine.lock_table() for d in t.devices if d.node_down
+            }
+        self.reserved, self.stuck, self._down = reserved, stuck, down
         self.unstarted = unstarted_holders.find(claims, pods, now, options.grace)
         self.unseen = [
             {"kind": kind.kind, "namespace": kind.within or None, "means": ", and ".join(means)}
-            for kind in sight.unseen
+            for kind in unseen
         ]
 
-    async def _reserved(self, options: Options, pods: Iterable[Pod], now: float) -> tuple[Reserved, ...]:
-        engine = reservations.with_pods(self._engine, options, pods, now)
-        objects = engine.workloads.objects
-        objects.note(await workloads.read(self._client, [*objects.wanted]), float("inf"))
-        return engine.reservations(now)
+    def _found(self) -> object:
+        return self.reserved, self.unstarted, self.stuck, self._down
 
     async def follow(self, changed: Callable[[], None]) -> None:
         """Read the pods again and again, until cancelled."""
         pause = _PAUSE
         while True:
             await asyncio.sleep(pause)
-            before, began = (self.reserved, self.unstarted), time.monotonic()
+            before, began = self._found(), time.monotonic()
             try:
                 await self.read(await leadership.options(self._client))
             except (ApiError, NoAnswerError):
                 continue  # as the watches do
             pause = max(_PAUSE, (time.monotonic() - began) / _SHARE)
-            if (self.reserved, self.unstarted) != before:
+            if self._found() != before:
                 changed()
 
     def mark(self, table: Iterable[PoolLocks]) -> tuple[PoolLocks, ...]:
-        """The lock table with the waiters of its devices."""
+        """The lock table with the waiters of its devices, and the nodes that are down."""
         waiters = {one.device: one.owner[1:] for one in self.reserved if one.owner.kind == "Pod"}
         return tuple(
             replace(
                 pool,
                 devices=tuple(
-                    replace(device, closed_for=waiters.get((pool.driver, pool.pool, device.device)))
+                    replace(device, closed_for=waiters.get(key), node_down=key in self._down)
                     for device in pool.devices
+                    for key in [(pool.driver, pool.pool, device.device)]
                 ),
             )
             for pool in table

@@ -5,9 +5,12 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from sharing_affinity.command_errors import GOOD
+
+if TYPE_CHECKING:
+    from sharing_affinity.runtime.kube.client import Client
 
 _EPILOG = """\
 examples:
@@ -85,11 +88,19 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli import _access, _live, simulate
-    from sharing_affinity.inspection import capacity, foresight, offline, partial_view
+    from sharing_affinity.engine import Applied
+    from sharing_affinity.inspection import capacity, down_nodes, foresight, offline, partial_view
     from sharing_affinity.manifests.documents import warn
 
     simulate.options_of(args)  # a wrong flag needs no cluster
-    _, simulation, unseen = _access.ask(args, lambda client: _live.load(client, args.namespace, args))
+
+    async def load(client: Client) -> tuple[offline.Simulation, list[dict[str, Any]]]:
+        _, simulation, unseen = await _live.load(client, args.namespace, args)
+        for raw in await down_nodes.reported(client) if "Node" in simulation.unseen else ():
+            simulation.engine.observe(Applied(raw), simulation.now)
+        return simulation, unseen
+
+    simulation, unseen = _access.ask(args, load)
     _access.warn(unseen)
     warn([simulation.outage.sentence] if simulation.outage else [])
     engine = simulation.engine

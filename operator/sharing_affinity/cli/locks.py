@@ -17,6 +17,7 @@ from sharing_affinity.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
     from sharing_affinity.engine.reports.reservations import Reserved
+    from sharing_affinity.inspection.stuck_holders import StuckHolders
     from sharing_affinity.inspection.unstarted_holders import Unstarted
     from sharing_affinity.runtime.kube.client import Client
 
@@ -36,8 +37,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "locks",
         help="show which devices are locked, and by whom",
         description="Show each device of each affinity pool: its lock, free capacity, claims, holders that "
-        "never started, and whom it is reserved for. The locks are derived from the claims; no "
-        "operator has to run.",
+        "never started or do not end, and whom it is reserved for. The locks are derived from the "
+        "claims; no operator has to run.",
         epilog=_EPILOG,
     )
     add = parser.add_argument
@@ -64,7 +65,7 @@ def run(args: argparse.Namespace) -> int:
         from sharing_affinity.cli import simulate
         from sharing_affinity.engine import Options
         from sharing_affinity.engine.types import LockPreemption
-        from sharing_affinity.inspection import unstarted_holders
+        from sharing_affinity.inspection import stuck_holders, unstarted_holders
 
         # The engine only reads the plans that pods have stored.
         options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
@@ -72,7 +73,8 @@ def run(args: argparse.Namespace) -> int:
         engine = simulation.engine
         engine.settle()
         unstarted = unstarted_holders.among(simulation, engine.device_uses(engine.affinity_pools()))
-        show(engine.lock_table(), [], args, unstarted, engine.reservations(simulation.now))
+        stuck = stuck_holders.find(engine, simulation.now, simulation.shift)
+        show(engine.lock_table(), [], args, unstarted, engine.reservations(simulation.now), stuck)
         return GOOD
     from sharing_affinity.cli import _access
 
@@ -108,9 +110,11 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
         nonlocal shown
         table = pods.mark(locks)
         wanted = (pool for pool in table if _wanted(pool, args.pool))
-        if (content := [as_json(pool, pods.unstarted, pods.reserved) for pool in wanted]) != shown:
+        if (
+            content := [as_json(pool, pods.unstarted, pods.reserved, pods.stuck) for pool in wanted]
+        ) != shown:
             shown = content
-            show(table, pods.unseen, args, pods.unstarted, pods.reserved)
+            show(table, pods.unseen, args, pods.unstarted, pods.reserved, pods.stuck)
 
     async def follow_locks() -> None:
         nonlocal locks
@@ -130,6 +134,7 @@ def show(
     args: argparse.Namespace,
     unstarted: Unstarted | None = None,
     reserved: Sequence[Reserved] = (),
+    stuck: StuckHolders | None = None,
 ) -> None:
     """Print the table."""
     from sharing_affinity.cli._printing import formats
@@ -139,7 +144,7 @@ def show(
 
     every = list(table)
     wanted = [locks for locks in every if _wanted(locks, args.pool)]
-    pools = [as_json(locks, unstarted, reserved) for locks in wanted]
+    pools = [as_json(locks, unstarted, reserved, stuck) for locks in wanted]
     if args.pool and not pools and not args.watch:
         known = [name for locks in every for name in (locks.pool, f"{locks.driver}/{locks.pool}")]
         raise CommandError(f'affinity pool "{args.pool}" not found{suggestion(args.pool, known)}')
@@ -175,9 +180,13 @@ def show(
         for one in reserved:
             if one.device[:2] == (locks.driver, locks.pool) and one.owner.kind != "Pod":
                 print(f"device {'/'.join(one.device)}: reserved: {one.reason}")
+        if down := sum(device.node_down for device in locks.devices):
+            whose = f"node {locks.node} is" if locks.node else "their nodes are"
+            print(formats.wrap(f"pool {name}: {down} device(s) take no pods, because {whose} down", "  ", ""))
         if not locks.status:
             print(formats.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
     _show_unstarted(pools, wide)
+    _show_stuck(pools, wide)
     sys.stdout.flush()
 
 
@@ -198,12 +207,32 @@ def _show_unstarted(pools: Iterable[Mapping[str, Any]], wide: bool) -> None:
         print(formats.wrap(f"These holders keep their locks. For the reason run `explain pod {example}`."))
 
 
+def _show_stuck(pools: Iterable[Mapping[str, Any]], wide: bool) -> None:
+    from sharing_affinity.cli._printing import formats
+    from sharing_affinity.inspection import stuck_holders
+
+    is_any = False
+    for pool, device in ((one, device) for one in pools for device in one["devices"]):
+        if found := [holder["stuck"] for holder in device["holders"] if "stuck" in holder]:
+            name = f"device {pool['driver']}/{pool['pool']}/{device['device']}"
+            share = f"{len(found)} of {len(device['holders'])} holder(s)"
+            entries = [entry for of_holder in found for entry in of_holder]
+            listed = stuck_holders.listing(entries, None) if wide else stuck_holders.listing(entries)
+            print(formats.wrap(f"{name}: {share} do not end: {listed}", "  ", ""))
+            is_any = True
+    if is_any:
+        print(formats.wrap(f"These holders keep their locks: {stuck_holders.ADVICE}."))
+
+
 def _wanted(locks: Any, pool: str | None) -> bool:
     return not pool or pool in (locks.pool, f"{locks.driver}/{locks.pool}")
 
 
 def as_json(
-    locks: Any, unstarted: Unstarted | None = None, reserved: Sequence[Reserved] = ()
+    locks: Any,
+    unstarted: Unstarted | None = None,
+    reserved: Sequence[Reserved] = (),
+    stuck: StuckHolders | None = None,
 ) -> dict[str, Any]:
     """A pool of the lock table as JSON."""
     from sharing_affinity.engine.types import WITHDRAWN
@@ -218,6 +247,11 @@ def as_json(
         here = (unstarted or {}).get((locks.driver, locks.pool, device), {})
         pods = here.get((holder.namespace, holder.name))
         return {"neverStarted": [pod_fields(pod) for pod in pods]} if pods else {}
+
+    def not_ending(device: str, holder: Any) -> dict[str, Any]:
+        here = (stuck or {}).get((locks.driver, locks.pool, device), ())
+        found = [one for one in here if (one["namespace"], one["claim"]) == (holder.namespace, holder.name)]
+        return {"stuck": found} if found else {}
 
     return {
         "driver": locks.driver,
@@ -235,6 +269,7 @@ def as_json(
                 "lock": dict(device.keys) if device.state.value == "Locked" else None,
                 "reason": device.reason,
                 **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
+                **({"nodeDown": True} if device.node_down else {}),
                 **({"closedFor": pod_fields(device.closed_for)} if device.closed_for else {}),
                 **reservations(device.device),
                 "capacity": {
@@ -250,6 +285,7 @@ def as_json(
                         "keys": None if holder.keys is None else dict(holder.keys),
                         "consumed": dict(holder.consumed),
                         **never_started(device.device, holder),
+                        **not_ending(device.device, holder),
                     }
                     for holder in device.holders
                 ],
@@ -267,7 +303,9 @@ def _rows(pool: Mapping[str, Any], wide: bool) -> Iterable[tuple[str, ...]]:
         free = []
         for name, amount in device["capacity"].items():
             left = quantity.parse(amount["total"]) - quantity.parse(amount["consumed"])
-            free.append(f"{name.rpartition('/')[2]} {left}/{amount['total']}")
+            free.append(
+                f"{name.rpartition('/')[2]} {0 if device.get('nodeDown') else left}/{amount['total']}"
+            )
         claims = [f"{holder['namespace']}/{holder['claim']}" for holder in device["holders"]]
         listed = len(claims) if wide else 4
         shown = ", ".join(claims[:listed]) + (f", and {len(claims) - listed} more" if claims[listed:] else "")

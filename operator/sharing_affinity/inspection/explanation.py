@@ -23,6 +23,7 @@ from sharing_affinity.inspection import (
     preemption,
     reported,
     reservations,
+    stuck_holders,
     unstarted_holders,
 )
 from sharing_affinity.inspection.reported import OUTAGE as OUTAGE
@@ -97,6 +98,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             content["ranking"] = decision.ranking
         if outage := simulation.outage:
             content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
+        elif decision.node in simulation.engine.down_nodes():
+            content["finding"] = finding_fields(Cause.ON_DOWN_NODE(node=decision.node))
         content["devices"] = [
             {name: result[name] for name in ("request", "driver", "pool", "device")}
             for write in decision.writes
@@ -107,6 +110,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
         engine = simulation.engine
         decision = final_answer(lambda: engine.explain(key, offline.EPOCH + after), engine.extract)
     assert not isinstance(decision, Placed)
+    if isinstance(decision, Unplaced):
+        decision = stuck_holders.blamed(simulation, decision)
     if decision.finding is not None and decision.finding.cause is Cause.NOT_GENERATED:
         decision = replace(decision, finding=simulation.without_claim.get(key, decision.finding))
     content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
@@ -143,6 +148,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             ]
         if decision.corrections:
             content["corrections"] = [correction.text for correction in decision.corrections]
+        if stuck := stuck_holders.in_the_way(simulation, decision):
+            content.update(stuckHolders=finding_fields(stuck[0]), stuck=stuck[1])
         if decision.stall is not None:
             return content | {"rollout": finding_fields(decision.stall)}
         plan = None
@@ -181,6 +188,8 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
 
 
 def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
+    if stuck := stuck_holders.of_pod(simulation, pod):
+        return {"finding": finding_fields(finding or stuck)}
     if failure := failed_starts.failure(simulation, pod):
         return {"finding": finding_fields(finding or failure), "neverStarted": True}
     if finding is None and pod.phase == "Pending":

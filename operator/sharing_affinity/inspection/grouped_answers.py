@@ -39,4 +39,4 @@ def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
     # Suggestions are not in a brief answer, and depend on these fields.
     suggested = (pod.priority, pod.preempts, pod.group) if brief["node"] is None else None
     # Each pod of a DaemonSet waits for the holders of another node.
-    return pod.meta.namespace, suggested, "neverStartedHolders" in brief, text
+    return pod.meta.namespace, suggested, "neverStartedHolders" in brief, "stuckHolders" in brief, text

@@ -120,6 +120,7 @@ class _Loader:
                 found.append(document.describe(error.path, error.problem))
                 if document.raw["kind"] == "ResourceClaim":  # in a cluster, it still holds its devices
                     self._engine.observe(Applied(document.raw), EPOCH)
+        self._shift_ends(now)
         self._prepare_preemption(now)
         self._stop_start_times(now)
         plans = workloads.plans(inventory, self._defaults)
@@ -168,9 +169,14 @@ class _Loader:
                 view = replace(view, meta=replace(view.meta, uid=""))
             self._engine.take(key[0], replace(view, min_ready=0), EPOCH)
 
+    def _shift_ends(self, now: float) -> None:
+        """Make pods and claims as overdue in the simulation as they are at ``now``."""
+        self._simulation.shift = shift = int(now or self._inventory.youngest()) - EPOCH
+        self._pods = [preemption.ending(pod, shift) for pod in self._pods]
+        self._claims = [preemption.ending(claim, shift) for claim in self._claims]
+
     def _prepare_preemption(self, now: float) -> None:
         if makes_plans(self._engine.options):
-            self._pods = [preemption.ending(pod, now, EPOCH) for pod in self._pods]
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
         if uses_evictions(self._engine.options):

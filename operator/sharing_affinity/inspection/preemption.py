@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final, TypeVar
 
-from sharing_affinity.api import Pod
+from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.reader import format_time, parse_time
 from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.types import Preempting
 
 JSON = dict[str, Any]
+View = TypeVar("View", Pod, Claim)
+_LATEST: Final = 2.0**37
+"""A time that can still be written with a year of four digits."""
 
 
 def moved(pod: Pod, real_now: float, now: float) -> Pod:
@@ -21,12 +24,14 @@ def moved(pod: Pod, real_now: float, now: float) -> Pod:
     return replace(pod, plan=pod.plan._replace(since=max(now - age, 0.0)))
 
 
-def ending(pod: Pod, real_now: float, now: float) -> Pod:
-    """The pod with a grace period that is as overdue at ``now`` as it really is. Files have no real time."""
-    if (end := parse_time(pod.meta.deletion_time)) is None:
-        return pod
-    overdue = min(max(real_now - end, 0.0), now)
-    return replace(pod, meta=replace(pod.meta, deletion_time=format_time(now - overdue)))
+def ending(view: View, shift: float) -> View:
+    """The pod or claim with an end that is ``shift`` seconds earlier, on the clock of a simulation."""
+    if isinstance(view, Pod) and view.finished_at is not None:
+        view = replace(view, finished_at=view.finished_at - shift)
+    if not view.meta.deleting or (end := parse_time(view.meta.deletion_time)) is None:
+        return view
+    end = min(max(end - shift, 0.0), _LATEST)
+    return replace(view, meta=replace(view.meta, deletion_time=format_time(end)))
 
 
 def pod_fields(key: PodKey) -> JSON:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from sharing_affinity.api import Pod
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Engine, Options
@@ -14,12 +14,19 @@ from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Diagnosis
 
 
-def with_pods(engine: Engine, options: Options, pods: Iterable[Pod], now: float) -> Engine:
-    """Make an engine that knows these pods too, as a new operator with the features of ``options`` would."""
+def with_pods(
+    engine: Engine, options: Options, pods: Iterable[Pod], now: float, nodes: Iterable[Node] = ()
+) -> Engine:
+    """Make an engine that knows these pods and nodes too, as a new operator with these ``options`` would."""
     options = replace(engine.options, lock_preemption=options.lock_preemption, repack=options.repack)
     inventory, informed = engine.inventory(), Engine(options, engine.extractions)
     informed.workloads.objects.on_demand = True
-    for kind, views in (*inventory.setting, ("ResourceClaim", inventory.claims), ("Pod", pods)):
+    for kind, views in (
+        ("Node", nodes),
+        *inventory.setting,
+        ("ResourceClaim", inventory.claims),
+        ("Pod", pods),
+    ):
         for view in views:
             informed.take(kind, view, now)
     informed.resume_plans(now)

@@ -95,6 +95,8 @@ class Simulation:
     """The kinds of which the caller may not read all objects."""
     conditions: dict[PodKey, dict[str, JSON]] = field(default_factory=dict)
     """The conditions of a cluster's pods that are False, by type."""
+    shift: float = 0.0
+    """The seconds by which the time of the input is ahead of ``now``."""
 
     def add(self, pod: Pod) -> None:
         """Note a pod that the engine gets."""
@@ -180,6 +182,7 @@ def device_rows(engine: Engine) -> list[JSON]:
                     "state": state.value,
                     "lock": lock,
                     **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
+                    **({"nodeDown": True} if device.node_down else {}),
                 }
             )
     return sorted(rows, key=lambda r: (r["driver"], r["pool"], r["device"]))

@@ -10,7 +10,7 @@ from typing import Final
 
 from sharing_affinity.api import BadObject
 from sharing_affinity.api.reader import Reader, format_time, parse_time
-from sharing_affinity.manifests import applying, kinds, naming
+from sharing_affinity.manifests import applying, kinds, naming, node_conditions
 from sharing_affinity.manifests.documents import JSON, NAMESPACED, Document, InputError, check_version
 from sharing_affinity.manifests.notes import Notes
 
@@ -59,8 +59,12 @@ class Inventory:
 
     def later(self) -> float:
         """A time after the creation of all pods. So new pods queue behind them."""
+        return min(max(self.youngest(), EPOCH), 2 * EPOCH) + 1
+
+    def youngest(self) -> float:
+        """When the youngest pod was created. Files have no clock, so this is their time."""
         created = (str(pod.raw["metadata"].get("creationTimestamp") or "") for pod in self.of_kind("Pod"))
-        return min(max(parse_time(max(created, default="")) or 0, EPOCH), 2 * EPOCH) + 1
+        return parse_time(max(created, default="")) or EPOCH
 
     @contextmanager
     def checking(self, document: Document) -> Iterator[None]:
@@ -90,6 +94,8 @@ class Inventory:
 
     def _add(self, document: Document) -> None:
         raw, identity = document.raw, identity_of(document.raw)
+        if identity[0] == "Node":
+            raw = node_conditions.tainted(raw)
         before = self.objects.get(identity)
         is_manifest = self.is_cluster or not raw["metadata"].get("uid")
         is_workload = identity[0] in kinds.WORKLOADS

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import contextmanager
 
 import pytest
 from harness.faults import FaultProxy, Rule
-from harness.operator import MERGE, QUICK_LEASE, command, eventually, running
+from harness.operator import MERGE, QUICK_LEASE, answer, command, eventually, running
+from harness.outages import taints
 from harness.priorities import cluster_with_priorities, contest
 
 from e2e.errors import ApiError
+from sharing_affinity.api.reader import parse_time
 from sharing_affinity.runtime.kube.evictions import eviction
 
 pytestmark = pytest.mark.integration
@@ -253,3 +256,58 @@ def test_the_leader_is_killed(step, installed, stage, operate, proxy, tmp_path):
         eventually("the plan to go", lambda: stage.plan_of("urgent") is None, process=successor)
         assert stage.evicted == victims
         assert bool(stage.node_of("replacement")) is (victims == {"b1"})
+
+
+@contextmanager
+def viewer(cluster):
+    """Give the user viewer the ClusterRole sharing-affinity-view."""
+    path = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "sharing-affinity-view"}
+    subjects = [{"kind": "User", "name": "viewer"}]
+    cluster.request("POST", path, {"metadata": {"name": "viewer"}, "roleRef": role, "subjects": subjects})
+    try:
+        yield
+    finally:
+        cluster.request("DELETE", f"{path}/viewer")
+
+
+def test_a_stuck_holder_delays_no_eviction_and_is_named_when_its_node_is_down(stage, operate):
+    cluster, old = stage.cluster, stage.path("pod", "old")
+    stage.nics(first := stage.node("n1"), ["eth1"])
+
+    def summary():
+        views = cluster.request("GET", "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools")["items"]
+        return next((v.get("status", {}).get("summary") for v in views if v["spec"]["pool"] == first), None)
+
+    def set_taints(found):
+        cluster.request("PATCH", f"/api/v1/nodes/{first}", {"spec": {"taints": found}}, content_type=MERGE)
+
+    with operate("evict", "--reopen-after=3") as operator:
+        stage.hold("a", "old")
+        stage.nics(second := stage.node("n2"), ["eth1"])
+        stage.hold("b", "batch")
+        cluster.request("PATCH", old, {"metadata": {"finalizers": ["example.com/slow"]}}, content_type=MERGE)
+        try:
+            stage.delete_pod("old")
+            due = cluster.request("GET", old)["metadata"]["deletionTimestamp"]
+            eventually("the holder to be overdue", lambda: time.time() > parse_time(due) + 3)
+            stage.add("urgent", "w", 100)
+            stage.until_bound("urgent")
+            assert (stage.node_of("urgent"), stage.evicted) == (second, {"batch"})
+            assert operator.metric("closings_total") == 1, "the stuck holder's device was never closed"
+
+            set_taints(taints(effects=["NoSchedule"]))
+            eventually("the view", lambda: summary() == "eth1 subnet=a (1, node down)")
+            named = f"pod {stage.namespace}/old on node {first} (down) is Terminating, due to end at {due}"
+            assert named in " ".join(command(cluster.kubeconfig, "doctor").stdout.split())
+            with viewer(cluster):
+                # This user may not list nodes, and learns from the operator's view that one is down.
+                (pool,) = answer(cluster, "locks", "--pool", first, "--as", "viewer")["pools"]
+                drivers = answer(cluster, "capacity", "--driver", stage.driver, "--as", "viewer")["drivers"]
+            (device,) = pool["devices"]
+            assert (device["nodeDown"], device["holders"][0]["stuck"][0]["due"]) == (True, due)
+            assert drivers[0]["unusable"] == {"DownNode": 1}
+            set_taints([])
+            eventually("the view", lambda: summary() == "eth1 subnet=a (1)")
+        finally:
+            cluster.request("PATCH", old, {"metadata": {"finalizers": None}}, content_type=MERGE)

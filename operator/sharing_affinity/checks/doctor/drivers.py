@@ -13,6 +13,7 @@ from typing import Any
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import bounds
+from sharing_affinity.checks.doctor import outages
 from sharing_affinity.checks.verdicts import OK, WRONG, Finding
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, DeviceState, DriverStatus, Engine, Options, PoolLocks
@@ -60,6 +61,8 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
             findings += _pools(driver, table, objects, {pool.name for pool in published if pool.leftovers})
         for finding in findings:
             yield finding
+    for finding in await outages.check(client, engine, only):
+        yield finding
 
 
 def _false(raw: Json) -> list[Json]:

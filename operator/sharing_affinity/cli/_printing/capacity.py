@@ -28,6 +28,8 @@ def show(content: JSON, *, wide: bool) -> None:
             formats.table("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
         if withdrawn := driver["unusable"].get("Withdrawn"):
             print(f"{withdrawn} device(s) are in use, but no longer published. `locks` has the holders.\n")
+        if down := driver["unusable"].get("DownNode"):
+            print(f"{down} device(s) are on nodes that are down. `locks` has the nodes and holders.\n")
         _show_locks(driver["locks"], wide)
         _show_bounds(driver, wide)
         if "neverStarted" in driver:

@@ -13,6 +13,7 @@ from sharing_affinity.inspection.explanation import OUTAGE, is_fine
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
 _HOLDERS: Final = "neverStartedHolders"
+_STUCK: Final = "stuckHolders"
 
 
 def show_groups(content: Mapping[str, Any], wide: bool) -> None:
@@ -101,6 +102,9 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
     if "rollout" in content:  # nothing else helps
         advice = {_with_reason(content["rollout"]): None}
+    if _STUCK in content:  # it has better advice
+        advice.pop((Actor.ADMINISTRATOR.value, Cause.STUCK_HOLDER.advice), None)
+        advice = {_with_reason(content[_STUCK]): None} | advice
     if advice:
         print("What to do:")
     for actor, text in advice:
@@ -115,7 +119,7 @@ def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:
 def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:
     """Print the plans of several pods, and each kind of suggestion once."""
     plans.show(pods)
-    for field in (_HOLDERS, *_SUGGESTIONS):
+    for field in (_STUCK, _HOLDERS, *_SUGGESTIONS):
         for pod in {pod[field]["cause"]: pod for pod in reversed(pods) if field in pod}.values():
             print(formats.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod[field])[1]}", "  ", ""))
 

@@ -1,0 +1,38 @@
+"""Reads the pods that hold devices, for the commands that load only pools and claims."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from sharing_affinity.api import Claim, Pod, parse_pod
+from sharing_affinity.inspection.simulation import JSON
+from sharing_affinity.manifests.workloads.workload import valid
+from sharing_affinity.runtime.kube import kinds, snapshot
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.kinds import Kind
+
+_NOT_FINISHED: Final = "status.phase!=Succeeded,status.phase!=Failed"
+_FINISHED: Final = ("status.phase=Succeeded", "status.phase=Failed")
+
+
+async def read(
+    client: Client, namespace: str, claims: Collection[Claim]
+) -> tuple[list[Pod], tuple[Kind, ...]]:
+    """Return the pods with claims, and what the caller may not list. Raises `ApiError`, `NoAnswerError`.
+
+    A cluster may have many finished pods. They are read only if one of the allocated ``claims`` lacks a pod.
+    """
+    sight = await snapshot.look(client, [kinds.PODS], namespace, _NOT_FINISHED)
+    pods = list(valid(parse_pod, filter(_has_claims, sight.objects)))
+    missing = {uid for claim in claims for uid in claim.reserved_for} - {pod.meta.uid for pod in pods}
+    for fields in _FINISHED if missing else ():
+        finished = (await snapshot.look(client, [kinds.PODS], namespace, fields)).objects
+        pods += valid(parse_pod, (raw for raw in finished if raw["metadata"]["uid"] in missing))
+    return pods, sight.unseen
+
+
+def _has_claims(raw: JSON) -> bool:
+    return bool(
+        raw["spec"].get("resourceClaims") or (raw.get("status") or {}).get("extendedResourceClaimStatus")
+    )
