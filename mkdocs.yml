@@ -139,6 +139,7 @@ nav:
           - reference/installation.md
           - reference/monitoring.md
           - reference/capacity.md
+          - reference/outages.md
           - reference/node-groups.md
           - reference/kueue.md
           - reference/drain.md
