@@ -563,7 +563,7 @@ spec:
     - jsonPath: .status.counts.locked
       name: Locked
       type: integer
-    - description: Devices that take nothing new until their holders are gone (Unreconstructable or Unknown)
+    - description: Devices that take nothing new (Unreconstructable, Unknown, or unused on a node that is down)
       jsonPath: .status.counts.blocked
       name: Blocked
       type: integer
