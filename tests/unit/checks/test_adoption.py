@@ -7,6 +7,7 @@ import itertools
 import pytest
 from harness import objects as o
 from harness.apps import makers_of
+from harness.outages import TOLERANT, taints
 from harness.worlds import World
 
 from sharing_affinity.api.controllers import Ref
@@ -228,3 +229,10 @@ def test_an_unknown_strategy_in_a_template_is_named():
     typo["spec"]["metadata"] = {"labels": {"sharingaffinity.dev/strategy": "Never"}}
     (found,) = wrong(template("good", "A"), typo)
     assert 'unknown value "Never"' in found
+
+
+@pytest.mark.parametrize("down", [False, True])
+def test_a_displaced_pod_does_not_count_on_a_down_node(down):
+    spare = o.node("b", taints=taints() * down), o.device_slice([o.device(fence=False)], pool="b")
+    mixed = [*running("one", "A"), *running("two", "B", second=1, **TOLERANT), *running("three", "C", "eth2")]
+    assert any("default/two" in line for line in wrong(*spare, *mixed)) is down

@@ -1,4 +1,4 @@
-"""Down nodes and holders that do not end, in `explain`, `locks`, `capacity`, `simulate` and `doctor`."""
+"""Down nodes and holders that do not end, in `explain`, `locks`, `capacity`, `simulate` and the checks."""
 
 import pytest
 from harness import objects as o
@@ -6,8 +6,10 @@ from harness.capacity import holder
 from harness.outages import TOLERANT, taints
 from harness.worlds import World
 
+from sharing_affinity.api import parse_node, parse_pod
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.checks.doctor import outages
+from sharing_affinity.checks.preflight.pods import without_node
 
 DUE, NOW = "2026-03-02T06:00:00Z", "2026-03-02T12:00:00Z"
 
@@ -132,3 +134,17 @@ def test_the_condition_of_a_node_in_a_file_counts_without_a_taint(cli, ready, do
     assert ("nodeDown" in cli.answer("simulate", "-f", file)["devices"][0]) is down
     out = cli.run("locks", "-f", file)[1]
     assert all((text in out) is down for text in ("Clean,NodeDown", "slots 0/16", "node node-a is down"))
+
+
+@pytest.mark.parametrize(
+    ("specs", "remedy"),
+    [
+        ([{"taints": taints()}, {"unschedulable": True}], "bring the nodes that are down back"),
+        ([{"taints": [*taints(), {"key": "team", "effect": "NoSchedule"}]}], "change tolerations"),
+        ([{"taints": taints()}, {}], None),
+    ],
+)
+def test_preflight_advises_no_toleration_for_a_down_node(specs, remedy):
+    known = [parse_node(o.node(f"n{number}", **spec)) for number, spec in enumerate(specs)]
+    finding = without_node("operator", parse_pod(o.pod("operator")), known)
+    assert finding.remedy.startswith(remedy) if remedy else finding is None

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from typing import Final
 
-from sharing_affinity.api import Pod, parse_node, parse_pod, quantity
+from sharing_affinity.api import Node, Pod, parse_node, parse_pod, quantity
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.dry_run import CLASS_NEEDS_QUOTA, dry_run
@@ -107,16 +107,20 @@ async def nodes(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[
     """Report workloads that the labels and taints of all nodes exclude."""
     known = [parse_node(raw) for raw in await snapshot.read(client, (NODES,))]
     for workload in workloads:
-        reasons = [static_reason(workload.pod, node) for node in known if not node.is_down]
-        down = [
-            n.name for n in known if n.is_down and static_reason(workload.pod, n) in (None, Cause.NODE_DOWN())
-        ]
-        if down and all(reasons):
-            found = f"every node that pods of {workload.name} can use is down: {some(sorted(down))}"
-            yield Finding("nodes", WRONG, found, Cause.NODE_DOWN.advice)
-        elif known and all(reasons):
-            found = f"every node is cordoned, tainted or not selected for pods of {workload.name}"
-            yield Finding("nodes", WRONG, found, f"change tolerations or nodeSelector, {_AGAIN}")
+        if problem := without_node(workload.name, workload.pod, known):
+            yield problem
+
+
+def without_node(name: str, pod: Pod, known: Sequence[Node]) -> Finding | None:
+    """Say why no node takes a pod of the workload ``name``."""
+    fitting = [node for node in known if static_reason(pod, node) in (None, Cause.NODE_DOWN())]
+    if known and not fitting:
+        found = f"every node is cordoned, tainted or not selected for pods of {name}"
+        return Finding("nodes", WRONG, found, f"change tolerations or nodeSelector, {_AGAIN}")
+    if fitting and all(node.is_down for node in fitting):
+        found = f"every node that pods of {name} can use is down: {some([node.name for node in fitting])}"
+        return Finding("nodes", WRONG, found, Cause.NODE_DOWN.advice)
+    return None
 
 
 async def network(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:

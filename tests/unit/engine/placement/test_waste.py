@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 from harness import objects as o
+from harness.outages import set_taints, taints
 from harness.placements import HOST, ZONE, Zones, prefers_node, prefers_pod, spreads
 
 from sharing_affinity.engine.state.node_index import NodeRooms
@@ -210,3 +211,12 @@ def test_a_node_of_each_model_stays_whole_whatever_the_names(rare):
         devices = [o.device(f"gpu{n}", attributes={"model": {"string": model}}) for n in range(4)]
         w.show(o.device_slice(devices, pool=name))
     assert [models[name] for name in dict.fromkeys(w.run(12))] == ["T4", "A100", "T4"]
+
+
+def test_a_node_that_is_down_does_not_count_as_whole():
+    w = Gpus(equal(2))
+    fill = w.engine._state.fill
+    for found, whole in ((taints(), ["n001"]), ([], ["n000", "n001"])):
+        set_taints(w, "n000", found)
+        fill.refresh()
+        assert list(fill.whole.values()) == [whole]
