@@ -25,6 +25,8 @@ class NodeTaint:
     key: str
     value: str
     effect: str
+    added: str = ""
+    """The timeAdded, which Kubernetes sets for the taints that follow from a node's state."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +94,9 @@ def parse_node(raw: object) -> Node:
     return Node(
         meta=read_meta(root),
         labels=read_labels(root.obj("metadata")),
-        taints=spec.many("taints", lambda r: NodeTaint(r.text("key"), r.text("value"), r.text("effect"))),
+        taints=spec.many(
+            "taints", lambda r: NodeTaint(*map(r.text, ("key", "value", "effect", "timeAdded")))
+        ),
         unschedulable=spec.flag("unschedulable"),
         allocatable=read_amounts(amounts),
         features=read_declared(status),
