@@ -40,7 +40,7 @@ from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import EVALUATION
 from sharing_affinity.engine.releases import Releases
-from sharing_affinity.engine.reports import capacity, lock_table, mixed_keys
+from sharing_affinity.engine.reports import capacity, limit_use, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.reservations import Reserved, reservations
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
@@ -434,6 +434,10 @@ class Engine:
     def stuck_holders(self, now: float, devices: Iterable[DeviceId]) -> tuple[tuple[DeviceId, Stuck], ...]:
         """The holders of these devices that do not end."""
         return tuple(stuck_on(self._state, devices, now))
+
+    def limit_uses(self, driver: str, now: float) -> list[limit_use.LimitUse]:
+        """How much of its lock limit for a driver each namespace uses."""
+        return limit_use.limit_uses(self._state, driver, now)
 
     def waiting_pods(self) -> Iterator[Waiting]:
         """The refused pods by driver and cause, in steps. Events may be observed between two steps."""

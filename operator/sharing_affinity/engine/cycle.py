@@ -11,6 +11,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final, TypeGuard
 
+from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
@@ -44,6 +45,8 @@ class SchedulingCycle:
         if state.groups.needed(state.pods[key]):
             return self._take_for_gang(turn, now, new_uuid)
         like = likeness(state, key), *[feature.likeness(state.pods[key]) for feature in state.features]
+        if key[0] in state.exemptions:  # the lock limit then depends on the workload
+            like = *like, workload_of(state.pods[key])
         standing = state.pending.standing(like)
         if standing is not None and standing.answer is not None and key not in state.reservations.by_waiter:
             # An equal pod was refused, and no event since then could help.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
 
 from sharing_affinity.engine.reports.capacity import DeviceUse
@@ -13,12 +12,11 @@ def describe(simulation: Simulation, driver: str, devices: Sequence[DeviceUse]) 
     """Empty for a driver without bounds. The namespaces with the least headroom come first."""
     found: JSON = {}
     declared = simulation.engine.inventory().drivers.get(driver)
-    if declared is not None and (limits := declared.lock_limits):
-        used = Counter(name for one in devices for name in {hold.namespace for hold in one.occupancy.holds})
-        limited = {name: n for name in {*used, *limits.namespaces} if (n := limits.of(name)) is not None}
+    if declared is not None and declared.lock_limits:
+        uses = simulation.engine.limit_uses(driver, simulation.now)
         found["lockLimits"] = [
-            {"namespace": name, "devices": used[name], "limit": limited[name]}
-            for name in sorted(limited, key=lambda name: (limited[name] - used[name], name))
+            {"namespace": use.namespace, "devices": use.devices, "limit": use.limit}
+            for use in sorted(uses, key=lambda use: use.limit - use.devices)
         ]
     if declared is not None and (accepted := declared.accepted_values):
         locks = sorted({device.occupancy.keys for device in devices})

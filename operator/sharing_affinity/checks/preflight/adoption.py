@@ -90,7 +90,8 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
         for kind in workloads.unread(controllers)
     ]
     namespace = await client.login.namespace()
-    return [*fences, *conversion, *unread, *findings(live, proposal, options, namespace, controllers)]
+    replayed = findings(live, proposal, options, namespace, controllers, client.server_time)
+    return [*fences, *conversion, *unread, *replayed]
 
 
 def _need_rules(drivers: Iterable[str], live: Iterable[JSON]) -> bool:
@@ -117,6 +118,7 @@ def findings(
     options: Options,
     namespace: str,
     controllers: Answers | None = None,
+    now: float = 0.0,
 ) -> Iterator[Finding]:
     """Replay the objects of a cluster. ``namespace`` is for templates of the proposal that name none."""
     objects = {_identity(raw): raw for raw in live}
@@ -136,7 +138,7 @@ def findings(
     if proposal.drivers:
         claims = parse_templates(templates)
         outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
-        of_bounds, beyond_limits = bounds.check(engine, claims, proposal.drivers, controllers)
+        of_bounds, beyond_limits = bounds.check(engine, claims, proposal.drivers, controllers, now)
         yield from of_bounds
         existing = {raw["metadata"]["name"] for raw in objects.values() if raw["kind"] == "Namespace"}
         for driver in sorted(inventory.drivers.keys() & proposal.drivers) if existing else ():

@@ -20,7 +20,11 @@ from sharing_affinity.runtime.kube import snapshot
 
 
 def check(
-    engine: Engine, templates: Iterable[Claim], drivers: Collection[str], controllers: Answers | None
+    engine: Engine,
+    templates: Iterable[Claim],
+    drivers: Collection[str],
+    controllers: Answers | None,
+    now: float,
 ) -> tuple[list[Finding], Outlook]:
     """The findings about the bounds of these drivers, and the pods that would wait for a limit."""
     inventory = engine.inventory()
@@ -29,7 +33,9 @@ def check(
         return [], Outlook()
     snapshot.settle(engine)
     found = [finding for one in declared for finding in bounds.findings(one, engine.published()[1])]
-    above, effects = lock_limits.replay(inventory, templates, drivers, controllers)
+    uses = (use for driver in sorted(drivers) for use in engine.limit_uses(driver, now))
+    above = [use for use in uses if use.devices > use.limit]
+    effects = lock_limits.replay(inventory, templates, drivers, controllers, {use.namespace for use in above})
     for driver, namespace, devices, limit in above:
         text = (
             f"namespace {namespace} uses {devices} device(s) of driver {driver}, and its limit is {limit}; "

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from typing import Final, NamedTuple
+from typing import Final
 
 from sharing_affinity.api import Claim
 from sharing_affinity.api.findings import Cause
@@ -19,29 +19,17 @@ _BEYOND_LIMIT: Final = Obstacle(
 )
 
 
-class Excess(NamedTuple):
-    driver: str
-    namespace: str
-    devices: int
-    limit: int
-
-
 def replay(
-    inventory: Inventory, templates: Iterable[Claim], drivers: Collection[str], controllers: Answers | None
-) -> tuple[list[Excess], list[Effect]]:
-    """Find these namespaces, and their pods that would wait."""
+    inventory: Inventory,
+    templates: Iterable[Claim],
+    drivers: Collection[str],
+    controllers: Answers | None,
+    namespaces: Collection[str],
+) -> list[Effect]:
+    """Find the pods of these namespaces that would wait."""
     trial = Trial(inventory, drivers, lambda: True)
     trial.take("ResourceClaim", (claim for claim in inventory.claims if claim.allocation))
-    state = trial.state
-    above = [
-        Excess(driver, namespace, limit - int(left), limit)
-        for driver in sorted(drivers)
-        for namespace in sorted(state.ledger.namespaces_on(driver))
-        if (limit := state.lock_limit(driver, namespace)) is not None
-        and (left := state.reservations.headroom(driver, namespace)) < 0
-    ]
-    walk = _Restart(trial, inventory, known_objects(templates, controllers), drivers)
-    return above, list(walk.of({excess.namespace for excess in above}))
+    return list(_Restart(trial, inventory, known_objects(templates, controllers), drivers).of(namespaces))
 
 
 class _Restart(Replay):

@@ -85,7 +85,7 @@ class Attempt(NodeFit):
 
     def retry_at(self) -> float | None:
         """When time alone may change the verdict on a node that was tried."""
-        times = (*self.retry, self.view.retry_at or 0.0)
+        times = (*self.retry, self.view.retry_at or 0.0, *(self.headroom.grows_at() if self.headroom else ()))
         return min((time for time in times if time > self.now), default=None)
 
     def fits(self, node: Node) -> bool:
@@ -137,12 +137,12 @@ class Attempt(NodeFit):
             claims, spare = self.pod_claims, bool(self.pod_claims.preferred) and self.spare
             problem = affinity_problem(state, self.reader, claims, node, self.now, self.is_excluded, spare)
             if not state.reservations.by_device:
-                return self._solve(problem) or self._refuse(node, problem, {})
+                return self._solve(node, problem) or self._refuse(node, problem, {})
             closed, shares, reasons = self.view.restrict(problem)
             problem = problem._replace(closed=closed.union(problem.closed))
             with WhatIf(state) as world:
                 world.keep_shares(shares)
-                solution = self._solve(problem)
+                solution = self._solve(node, problem)
             return solution or self._refuse(node, problem, reasons)
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
@@ -152,8 +152,9 @@ class Attempt(NodeFit):
     def spare(self) -> bool:
         return has_spare_devices(self.state, self.pod_claims)
 
-    def _solve(self, problem: Problem) -> Solution | None:
-        solution, headroom = self._budget.search(problem, self.state.ledger), self.headroom
+    def _solve(self, node: Node, problem: Problem) -> Solution | None:
+        solution = self._budget.search(problem, self.state.ledger)
+        headroom = self.headroom.on(node) if self.headroom is not None else None
         self._only_limited = bool(
             solution and solution.new_locks and headroom and headroom.is_exceeded_by(solution)
         )
@@ -169,7 +170,7 @@ class Attempt(NodeFit):
         self.retry.extend(problem.unsettled.values())
         verdict = judge_node(self.state, node, problem, reserved)
         if self.headroom is not None:
-            verdict = self.headroom.blamed(verdict, fits_without=self._only_limited)
+            verdict = self.headroom.on(node).blamed(verdict, fits_without=self._only_limited)
         self.verdicts[node.name] = verdict
         return None
 

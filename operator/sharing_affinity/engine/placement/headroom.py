@@ -4,6 +4,8 @@
    when other namespaces leave, and it tells nothing about them.
 2. A device also counts while it is reserved for another pod of the namespace (:mod:`reservations`).
 3. Joining a lock needs no headroom, so a namespace can be above its limit.
+4. A device does not count while the namespace has to leave it (:mod:`exemptions`). But for a lock on a node
+   that is out of service, every device counts. Otherwise each such lock could free the limit for the next.
 """
 
 from __future__ import annotations
@@ -16,9 +18,12 @@ from typing import Final
 
 from sharing_affinity.allocator import Problem, Solution
 from sharing_affinity.allocator.new_locks import fewest_new_locks
+from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.queue.pending_pods import UNHINTED
+from sharing_affinity.engine.reservations.exemptions import is_out_of_service
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
@@ -54,10 +59,28 @@ class Headroom:
     """``limits`` are by driver. All answers follow the state, also in a `WhatIf`."""
 
     def __init__(
-        self, state: ClusterState, pod_claims: PodClaims, limits: dict[str, int], view: View
+        self,
+        state: ClusterState,
+        pod_claims: PodClaims,
+        limits: dict[str, int],
+        view: View,
+        counts_all: bool = False,
     ) -> None:
         self._state, self._pod_claims, self._pod, self._view = state, pod_claims, pod_claims.pod, view
-        self.limits = limits
+        self.limits, self._counts_all = limits, counts_all
+
+    def without_exemptions(self) -> Headroom:
+        if self._pod.meta.namespace not in self._state.exemptions:
+            return self
+        return Headroom(self._state, self._pod_claims, self.limits, self._view, counts_all=True)
+
+    def on(self, node: Node) -> Headroom:
+        """Return the headroom for the devices of one node."""
+        has_exemptions = self._pod.meta.namespace in self._state.exemptions
+        return self.without_exemptions() if has_exemptions and is_out_of_service(node) else self
+
+    def _unused(self, driver: str) -> float:
+        return self._view.headroom(driver, self.held(driver) if self._counts_all else ())
 
     def held(self, driver: str) -> Collection[DeviceId]:
         return self._state.ledger.held_by(driver, self._pod.meta.namespace)
@@ -73,7 +96,7 @@ class Headroom:
 
     def left(self, driver: str) -> float:
         """The clean devices that the pod may lock."""
-        return max(self._view.headroom(driver), 0) if driver in self.limits else inf
+        return max(self._unused(driver), 0) if driver in self.limits else inf
 
     def is_exceeded_by(self, solution: Solution) -> bool:
         devices = {one.candidate.id for results in solution.results for one in results if one.keys}
@@ -82,7 +105,9 @@ class Headroom:
 
     def keeps_reserve(self, driver: str, taken: int) -> bool:
         """Whether as much of the limit stays unused as of the clean devices, after ``taken`` more."""
-        unused = self._state.reservations.headroom(driver, self._pod.meta.namespace) - taken
+        unused = (
+            self._state.reservations.headroom(driver, self._pod.meta.namespace, now=self._view.now) - taken
+        )
         return unused >= self.limits[driver] * self._state.options.clean_reserve
 
     # --- refusals ---
@@ -105,7 +130,7 @@ class Headroom:
 
     def finding(self, driver: str) -> Finding:
         limit = self.limits[driver]
-        return Cause.LOCK_LIMIT(driver=driver, limit=limit, held=int(limit - self._view.headroom(driver)))
+        return Cause.LOCK_LIMIT(driver=driver, limit=limit, held=int(limit - self._unused(driver)))
 
     def blamed(self, verdict: NodeVerdict, *, fits_without: bool) -> NodeVerdict:
         """Name the limit if the pod ``fits_without`` it, or if a clean device would not help."""
@@ -124,6 +149,17 @@ class Headroom:
 
     def _is_clean(self, verdict: DeviceVerdict) -> bool:
         return not self._state.ledger.occupancy((verdict.driver, verdict.pool, verdict.device)).holds
+
+    def grows_at(self) -> Iterator[float]:
+        """Yield the times at which a device stops counting without an event.
+
+        A refusal with a retry time counts as passing, and a grace period can last for years. So later times
+        are left to one of the attempts that each refused pod gets anyway.
+        """
+        exemptions, namespace, now = self._state.exemptions, self._pod.meta.namespace, self._view.now
+        for driver in self.short() if namespace in exemptions else ():
+            times = (one.since for _, one in exemptions.of(driver, namespace))
+            yield from (time for time in times if now < time <= now + 2 * UNHINTED)
 
     def awaited(self) -> Iterator[hints.Hint]:
         """The count cannot fall while all devices that count now still do."""

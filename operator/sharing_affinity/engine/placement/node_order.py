@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator.sieve import Sieve, Wish
@@ -93,11 +94,11 @@ class Choice(NamedTuple):
         return (name for name in names if name in self.only)
 
 
-def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims) -> Choice:
-    """Choose the nodes for the claims of a pod."""
+def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now: float = inf) -> Choice:
+    """Choose the nodes for the claims of a pod. Without ``now``, its lock limit may rule out fewer."""
     only, why = allowed_nodes(state, pod_claims.pod, pod_claims.allocated)
     requests = pod_claims.alternatives
-    supplies = [[_supply(state, reader, pod_claims, way, only) for way in request] for request in requests]
+    supplies = [[_supply(state, reader, pod_claims, way, only, now) for way in ways] for ways in requests]
     anchor = next((i for i, request in enumerate(requests) if not any(w.spec.admin for w in request)), None)
     if anchor is None:
         # All requests are for admin access: any matching device will do.
@@ -145,6 +146,7 @@ def _supply(
     pod_claims: PodClaims,
     alternative: Alternative,
     only: Collection[str] | None,
+    now: float,
 ) -> Supply:
     packed: list[Fitting | Sequence[str]] = []
     free: list[Fitting | Sequence[str]] = []
@@ -171,21 +173,23 @@ def _supply(
     only_joins = not takes_clean and bool(locks)
     supply = Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1), only_joins)
     if state.lock_limits and locks:
-        supply = _within_limits(state, pod_claims.pod.meta.namespace, alternative, supply)
+        supply = _within_limits(state, pod_claims.pod.meta.namespace, alternative, supply, now)
     if not pod_claims.preferred or spec.admin:
         return supply
     liked, preferred_keys = _liked_nodes(state, reader, pod_claims, alternative)
     return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys)
 
 
-def _within_limits(state: ClusterState, namespace: str, alternative: Alternative, supply: Supply) -> Supply:
+def _within_limits(
+    state: ClusterState, namespace: str, alternative: Alternative, supply: Supply, now: float
+) -> Supply:
     """Leave out the nodes without a compatible lock, if the namespace may not lock enough devices."""
     left = 0.0
     for matches in alternative.matches:
         for driver, extractors in matches.sets:
             if limit_on(state, namespace, driver, extractors) is None:
                 return supply
-            left += max(state.reservations.headroom(driver, namespace), 0)
+            left += max(state.reservations.headroom(driver, namespace, now=now), 0)
     if left >= supply.devices:
         return supply._replace(is_limited=True)
     return supply._replace(is_limited=True, open=Tier((), None), only_joins=True)

@@ -243,7 +243,7 @@ class Placer:
             decision = self._take_place(attempt, places, new_uuid)
             if is_binding or isinstance(decision, Placed):
                 return decision
-        choice = choose(state, self.reader, pod_claims)
+        choice = choose(state, self.reader, pod_claims, view.now)
         try:
             winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt)
         except Abort as abort:

@@ -109,8 +109,9 @@ def awaited(attempt: Attempt) -> Hints:
     found |= {hints.room_on(node) for node in named}
     short: list[str] = []
     if attempt.headroom is not None:
-        short = attempt.headroom.short()
-        found.update(attempt.headroom.awaited())
+        least = attempt.headroom.without_exemptions()
+        short = least.short()
+        found.update(least.awaited())
     for way in pod_claims.holding():
         for matches, pool, keys in attempt.reader.keyed(pod_claims, way):
             pools = matches.sets[pool.driver, pool.extractors]

@@ -11,6 +11,7 @@ from sharing_affinity.api.bounds import LockLimits
 from sharing_affinity.api.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.pools import Pool
@@ -87,9 +88,11 @@ class Table:
         pools: Mapping[PoolId, Pool],
         ledger: Ledger,
         limits: Mapping[str, LockLimits],
+        exemptions: Exemptions,
         nominate: Callable[[PodKey, str], Hints],
     ) -> None:
         self.pools, self.ledger, self._limits, self._nominate = pools, ledger, limits, nominate
+        self.exemptions = exemptions
         self.by_device: dict[DeviceId, list[Reservation]] = {}
         self.by_namespace: dict[str, dict[Reservation, None]] = {}
         self.by_waiter: dict[PodKey, Reservation] = {}
@@ -140,12 +143,24 @@ class Table:
         others = (one for one in sets if one != device and not sets[one].isdisjoint(sets.get(device, ())))
         return [(one, r) for one in others for r in self.by_device.get(one, ()) if r.keeps_counters]
 
-    def headroom(self, driver: str, namespace: str, promised: Iterable[Hashable] = ()) -> float:
-        """Return the lock limit, less the devices that a namespace holds or is ``promised``.
+    def is_limited(self, driver: str, namespace: str) -> bool:
+        return driver in self._limits and self._limits[driver].of(namespace) is not None
+
+    def counted(self, driver: str, namespace: str, now: float) -> Collection[DeviceId]:
+        """Find the devices that a namespace holds, without those on which it is exempt."""
+        held = self.ledger.held_by(driver, namespace)
+        if namespace not in self.exemptions:
+            return held
+        return {*held} - {device for device, one in self.exemptions.of(driver, namespace) if one.since <= now}
+
+    def headroom(
+        self, driver: str, namespace: str, promised: Iterable[Hashable] = (), *, now: float
+    ) -> float:
+        """Return the lock limit, less the devices that are `counted` for a namespace or ``promised`` to it.
 
         The result is infinite without a limit, and negative for a namespace that is above it.
         """
         if (limits := self._limits.get(driver)) is None or (limit := limits.of(namespace)) is None:
             return inf
-        held = self.ledger.held_by(driver, namespace)
+        held = self.counted(driver, namespace, now)
         return limit - len(held) - len({device for device in promised if device not in held})

@@ -6,6 +6,9 @@
 3. Reserved devices count for the lock limit of the owner's namespace. If they use it up, its other pods do
    not even join a further device, because the owner could then lock none.
 4. Nothing is reserved against a pod that has its node. Its claims only get their allocation back.
+5. The part of the lock limit that a cordon or a lost node frees (:mod:`exemptions`) is for the *displaced*
+   workloads first. For them, no reserved device counts that is out of service. For other pods, an exempt
+   device counts until its pods are deleted, and then as long as it is reserved.
 """
 
 from __future__ import annotations
@@ -18,8 +21,9 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Candidate, Problem, capacity
 from sharing_affinity.api import KeyMap, Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine.reservations.exemptions import Exemption
 from sharing_affinity.engine.reservations.table import Place, Reservation, Table
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.extraction import Extracted
@@ -164,7 +168,30 @@ class View:
 
     def promised(self, driver: str) -> list[DeviceId]:
         """List the reserved devices that count against the pod's lock limit."""
-        return [device for device in self._promised if device[0] == driver]
+        reserved = [device for device in self._promised if device[0] == driver]
+        is_out = self.table.exemptions.is_out_of_service
+        if reserved and self._is_displaced(driver):
+            exempt = self._exempt(driver)
+            return [device for device in reserved if not (device in exempt or is_out(device))]
+        return reserved + self._to_be_left(driver)
+
+    def _to_be_left(self, driver: str) -> list[DeviceId]:
+        """List the exempt devices that count against the pod, because other pods have yet to leave them."""
+        if self.pod.meta.namespace not in self.table.exemptions or self.pod.node_name:
+            return []
+        found = [device for device, one in self._exempt(driver).items() if one.awaits_eviction]
+        return [] if found and self._is_displaced(driver) else found
+
+    def _exempt(self, driver: str) -> dict[DeviceId, Exemption]:
+        found = self.table.exemptions.of(driver, self.pod.meta.namespace)
+        return {device: one for device, one in found if one.since <= self.now}
+
+    def _is_displaced(self, driver: str) -> bool:
+        """Check whether the pod's workload has to leave a device, or cannot return to one."""
+        workload, is_out = workload_of(self.pod), self.table.exemptions.is_out_of_service
+        return any(workload in one.workloads for one in self._exempt(driver).values()) or any(
+            device[0] == driver and is_out(device) for device in self.own_devices()
+        )
 
     @cached_property
     def _promised(self) -> dict[DeviceId, Reservation]:
@@ -174,16 +201,23 @@ class View:
     def _needing_limit(self, device: DeviceId) -> Reservation | None:
         """Find a reservation whose part of the lock limit the pod would take by joining a device."""
         table, driver, namespace = self.table, device[0], self.pod.meta.namespace
-        if table.headroom(driver, namespace) == inf or not table.ledger.occupancy(device).holds:
+        if not table.is_limited(driver, namespace) or not table.ledger.occupancy(device).holds:
             return None
         is_further = self.headroom(driver, [device]) < min(self.headroom(driver), 0) and not self.own(device)
-        return next((self._promised[one] for one in self.promised(driver)), None) if is_further else None
+        return (
+            next(filter(None, map(self._promised.get, self.promised(driver))), None) if is_further else None
+        )
 
     def own_devices(self) -> set[DeviceId]:
         """Find the devices that are reserved for the pod's workload."""
         ours = self._of_namespace()
         return {d for one in ours if one.owner == self.workload and self._applies(one) for d in one.devices}
 
+    def unreserved_headroom(self, driver: str) -> float:
+        """Count the clean devices that the pod may lock when all reservations have ended."""
+        return self.table.headroom(driver, self.pod.meta.namespace, self._to_be_left(driver), now=self.now)
+
     def headroom(self, driver: str, planned: Iterable[Hashable] = ()) -> float:
         """Count the clean devices that the pod may lock, beside ``planned`` ones. It can be negative."""
-        return self.table.headroom(driver, self.pod.meta.namespace, (*self.promised(driver), *planned))
+        promised = (*self.promised(driver), *planned)
+        return self.table.headroom(driver, self.pod.meta.namespace, promised, now=self.now)

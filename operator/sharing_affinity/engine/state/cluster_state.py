@@ -41,6 +41,7 @@ from sharing_affinity.api.pods import counted_by
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.reservations.table import Table
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.claims import ClaimTracker
@@ -118,6 +119,10 @@ class ClusterState:
         self._nodes.followers.append(self.fill.node_changed)
         self.usage.followers.append(self.fill.pod_counted)
 
+        self.exemptions = Exemptions(
+            self.nodes, self.pools, self.claims, self.pods, self.pods_of_claim, self.ledger
+        )
+        self._nodes.followers.append(self.exemptions.node_changed)
         self._pools = PoolTracker(
             options,
             self.pool_cache,
@@ -126,6 +131,7 @@ class ClusterState:
             self.claims,
             self._assumptions,
             self.fill,
+            self.exemptions,
         )
         self.withdrawn = self._pools.withdrawn
         self.withdrawals = self._pools.withdrawals
@@ -155,7 +161,9 @@ class ClusterState:
         self.workloads = partial(
             Workloads, self.workload_objects, self.claims, self.classes, census.namespaces
         )
-        self.reservations = Table(self.pools, self.ledger, self.lock_limits, self._pods.expect)
+        self.reservations = Table(
+            self.pools, self.ledger, self.lock_limits, self.exemptions, self._pods.expect
+        )
         self.features: list[Feature] = []
         """The features that are on, as weak proxies."""
         self.awaited_classes: dict[str, Finding] = {}
@@ -249,11 +257,16 @@ class ClusterState:
     def _apply_claim(self, claim: Claim, now: float) -> Changes:
         if claim.allocation is None:
             self._releasing(claim.key, now)
-        return self._claims.apply(claim, now)
+        return self._claim_changed(claim.key, self._claims.apply(claim, now))
 
     def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
         self._releasing(key, now)
-        return self._claims.remove(key, now)
+        return self._claim_changed(key, self._claims.remove(key, now))
+
+    def _claim_changed(self, key: ClaimKey, changes: Changes) -> Changes:
+        if self.lock_limits and (exempted := self.exemptions.claims_changed((key,))):
+            return changes | Changes(exempted)
+        return changes
 
     def _releasing(self, key: ClaimKey, now: float) -> None:
         if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
@@ -271,6 +284,8 @@ class ClusterState:
 
     def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
         self.workload_objects.follow(before, pod)
+        if self.lock_limits and (exempted := self.exemptions.pod_changed(before, pod)):
+            changes |= Changes(exempted)
         for feature in self.features:
             if (more := feature.pod_changed(before, pod, now)) is not None:
                 changes |= more
@@ -286,7 +301,7 @@ class ClusterState:
             stub = parse_held_claim(event.raw)
             if stub is None or self.versions.is_late(kind, stub.meta):
                 return Changes(problems=(problem,))
-            return replace(self._claims.apply(stub, now), problems=(problem,))
+            return replace(self._claim_changed(stub.key, self._claims.apply(stub, now)), problems=(problem,))
         known = self.versions.known(kind, problem.namespace, problem.name)
         if not known:
             return Changes(problems=(problem,))

@@ -18,6 +18,7 @@ from sharing_affinity.api import (
 from sharing_affinity.api.bounds import LockLimits
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
+from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.breaches import Breaches
 from sharing_affinity.engine.state.device_index import DeviceIndex
@@ -45,10 +46,11 @@ class PoolTracker:
         claims: Mapping[ClaimKey, Claim],
         assumptions: Assumptions,
         fill: Fill,
+        exemptions: Exemptions,
     ) -> None:
         self._pool_cache, self._holders, self._device_index = pool_cache, holders, device_index
         self._claims, self._assumptions, self._fill = claims, assumptions, fill
-        self.pools = pool_cache.pools
+        self.pools, self._exemptions = pool_cache.pools, exemptions
         self.breaches = Breaches(pool_cache, options.cool_down)
         self.withdrawals = Withdrawals(self.pools, holders.ledger)
         self.withdrawn: list[str] = []
@@ -64,6 +66,7 @@ class PoolTracker:
         if limits is not None:
             self.lock_limits[driver] = limits
         self._holders.ledger.count_namespaces(self.lock_limits)
+        self._exemptions.follow_drivers(self.lock_limits)
 
     def apply_slice(self, member: ResourceSlice, now: float) -> Changes:
         return self._refresh(self._pool_cache.put_slice(member), now)
@@ -156,7 +159,8 @@ class PoolTracker:
             ]
         is_ours = (before is not None and before.affinity) or (after is not None and after.affinity)
         given = hints.POOLS if is_ours else hints.ORDINARY_POOLS
-        return Changes(frozenset({given}), frozenset({pool.id} if is_ours else ()), pool.metadata)
+        exempted = self._exemptions.pool_changed(pool.id)
+        return Changes(exempted | {given}, frozenset({pool.id} if is_ours else ()), pool.metadata)
 
     def touch(self, devices: frozenset[DeviceId]) -> frozenset[DeviceId]:
         for pool_id in {device[:2] for device in devices}:

@@ -12,6 +12,7 @@ from functools import partial
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.meta import ObjectMeta
+from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Placed
@@ -68,8 +69,8 @@ class WhatIf:
 
     def keep_shares(self, shares: Iterable[tuple[DeviceId, Hold]]) -> None:
         """Count reserved shares as held, for a search. The index does not learn of it."""
-        self._undo.append(partial(self._state.ledger.drop, "kept"))
-        self._state.ledger.place("kept", shares)
+        self._undo.append(partial(self._state.ledger.drop, KEPT))
+        self._state.ledger.place(KEPT, shares)
 
     def limit(self, namespace: str, limits: Mapping[str, int]) -> None:
         """Give a namespace other lock limits, for drivers that have some."""

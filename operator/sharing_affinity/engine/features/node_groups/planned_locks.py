@@ -38,9 +38,9 @@ class PlannedLocks:
         return all(count <= self._left(driver, pod) for driver, count in counts.items())
 
     def add(self, pod: Pod, node: str, holds: _Holds) -> None:
-        state, namespace = self._state, pod.meta.namespace
+        state, namespace, counted = self._state, pod.meta.namespace, self._state.reservations.counted
         for device, _ in holds:
-            if device[0] in state.lock_limits and device not in state.ledger.held_by(device[0], namespace):
+            if device[0] in state.lock_limits and device not in counted(device[0], namespace, self._now):
                 self._first.setdefault((device[0], namespace), {}).setdefault((node, device), pod.key)
 
     def allows_node(self, pod: Pod) -> bool:

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
 from functools import cached_property, partial
 from itertools import islice
 from typing import Final
@@ -50,6 +51,7 @@ from sharing_affinity.engine.relocation import (
     mover_of,
 )
 from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.stuck import stuck_on, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
@@ -89,7 +91,7 @@ class Repacker:
             home, claims = self._state.nodes.get(pod.node_name), mover_of(self._state, pod).claims
             if home is None or static_reason(replacement, home) or any(one.only_joins for one in claims):
                 return Stay.NO_RETURN
-            if self._state.lock_limits and self._is_above_limit(claims):
+            if self._state.lock_limits and self._is_above_limit(replacement, claims):
                 return Stay.NO_RETURN
         for pod in {pod.owner_uid: pod for pod in pods}.values():
             if unrest := self.workloads.unrest(pod, self._now, moved):
@@ -99,11 +101,12 @@ class Repacker:
                 return Stay.QUOTA
         return None
 
-    def _is_above_limit(self, claims: Iterable[Claim]) -> bool:
+    def _is_above_limit(self, pod: Pod, claims: Iterable[Claim]) -> bool:
         """Whether the namespace could not lock a device of these claims again."""
         state = self._state
-        used = {(d[0], c.meta.namespace) for c in claims for d in state.ledger.devices_of(c.meta.uid)}
-        return any(state.reservations.headroom(*one) < 0 for one in used)
+        view = View(state.reservations, replace(pod, node_name=""), self._now)
+        drivers = {device[0] for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
+        return any(view.unreserved_headroom(driver) < 0 for driver in drivers)
 
     @cached_property
     def _unmade(self) -> dict[str, set[str]]:

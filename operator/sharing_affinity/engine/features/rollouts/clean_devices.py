@@ -12,6 +12,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.objects import service_of
@@ -56,9 +57,8 @@ class CleanDevices:
     def higher_limits(self, devices: int, drivers: Collection[str]) -> dict[str, int]:
         """The lock limits that have to be raised, so that the namespace may lock so many more devices."""
         state, namespace = self._state, self._waiter.meta.namespace
-        short = {
-            driver: devices - state.reservations.headroom(driver, namespace) for driver in sorted(drivers)
-        }
+        view = View(state.reservations, self._waiter, self._now)
+        short = {driver: devices - view.unreserved_headroom(driver) for driver in sorted(drivers)}
         return {d: int(more) + (state.lock_limit(d, namespace) or 0) for d, more in short.items() if more > 0}
 
     def are_there(self, devices: int) -> bool:

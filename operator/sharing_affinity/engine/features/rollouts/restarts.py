@@ -251,15 +251,16 @@ class Restarts:
         self._release([k for k in self._all() if k.devices[0][2] in state.cut_off(k.devices[0][:2])])
 
     def _trim(self, now: float) -> None:
-        """Keep the most important and newest clean devices that the lock limits allow."""
-        limited = (k for k in self._all() if self._table.headroom(k.devices[0][0], k.owner.namespace) < inf)
+        """Keep the most important and newest clean devices that the lock limits allow, usable ones first."""
+        limited = (k for k in self._all() if self._table.is_limited(k.devices[0][0], k.owner.namespace))
         within: dict[tuple[str, str], list[DeviceId]] = {}
         cache: dict[Hashable, bool] = {}
-        for kept in sorted(limited, key=lambda one: (-one.priority, -one.left_at)):
+        is_out = self._table.exemptions.is_out_of_service
+        for kept in sorted(limited, key=lambda one: (is_out(one.devices[0]), -one.priority, -one.left_at)):
             (device,), namespace = kept.devices, kept.owner.namespace
             if not self._state.ledger.occupancy(device).holds and kept.is_active(now, cache):
                 (others := within.setdefault((device[0], namespace), [])).append(device)
-                if self._table.headroom(device[0], namespace, others) < 0:
+                if self._table.headroom(device[0], namespace, others, now=now) < 0:
                     others.pop()
                     self._release([kept])
 
