@@ -82,11 +82,31 @@ class Cluster(Autoscaled):
                 if allocation := self.status_of(claim).get("allocation"):
                     results = allocation["devices"]["results"]
                     devices = tuple(result["device"] for result in results)
-                    held[claim] = Held(results[0]["pool"], devices, want, ask.namespace)
+                    exempt = self._exempt(claim, results[0]["pool"], devices) if self.tenancy.limit else ()
+                    held[claim] = Held(results[0]["pool"], devices, want, ask.namespace, exempt)
         zones = {name: raw["metadata"]["labels"][ZONE] for name, raw in self.named("Node").items()}
         return Scene(
             self.machine, dict(self.asks_of), zones, where, held, frozenset(self.ends_at), self.tenancy
         )
+
+    def _exempt(self, claim, node, devices):
+        """The names of the devices on which a claim does not count for the lock limit.
+
+        No pod or claim of the model tolerates a taint, so none is allocated where it has to leave.
+        """
+        spec = self.objects["Node", "", node]["spec"] if ("Node", "", node) in self.objects else None
+        if spec is not None and spec.get("unschedulable"):
+            return devices
+        if spec is None or any(taint["key"].endswith("/unreachable") for taint in spec.get("taints", ())):
+            users = [
+                pod for pod, ask in self.asks_of.items() if claim in ask.claims(pod) and self.node_of(pod)
+            ]
+            ends = [self.objects["Pod", *self.key(pod)]["metadata"].get("deletionTimestamp") for pod in users]
+            if all(end and end <= format_time(self.now) for end in ends):
+                return devices
+        rules = (raw["spec"] for raw in self.named("DeviceTaintRule").values())
+        cordons = [rule["deviceSelector"] for rule in rules if rule["taint"]["key"].endswith("/cordoned")]
+        return tuple(one["device"] for one in cordons if one["pool"] == node and one["device"] in devices)
 
     def status_of(self, claim):
         return self.objects["ResourceClaim", *self.key(claim)].get("status") or {}

@@ -15,6 +15,8 @@ class Held(NamedTuple):
     devices: tuple[str, ...]
     want: Want
     namespace: str = "default"
+    exempt: tuple[str, ...] = ()
+    """The devices on which the claim does not count for the lock limit."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +50,11 @@ class Scene:
 
     def headroom(self, namespace):
         """How many clean devices a namespace may lock. Negative: it is above its limit."""
-        return self.tenancy.limit - len(self.locked(namespace)) if self.tenancy.limit else float("inf")
+        own = (held for held in self.held.values() if held.namespace == namespace)
+        counted = {
+            (held.node, device) for held in own for device in held.devices if device not in held.exempt
+        }
+        return self.tenancy.limit - len(counted) if self.tenancy.limit else float("inf")
 
     def keeps_limit(self, before, namespace):
         """Whether a namespace had the headroom for the devices that it has locked since an earlier scene."""
