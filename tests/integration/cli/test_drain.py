@@ -7,13 +7,14 @@ import os
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
 from harness import apps
 from harness.health import doctor
 from harness.nic import allocate
-from harness.operator import FINALIZER, MERGE, SUBNET, Site, command, eventually
+from harness.operator import FINALIZER, MERGE, SUBNET, Site, answer, command, eventually
 
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
@@ -54,8 +55,8 @@ class Rack(Site):
         head = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceSlice"}
         self.cluster.apply({**head, "metadata": {"name": driver}, "spec": spec})
 
-    def adopt(self):
-        self.declare(SUBNET)
+    def adopt(self, **spec):
+        self.declare(SUBNET, **spec)
         self.cluster.kubectl("wait", "--for=condition=Ready", f"sharingaffinitydriver/{self.driver}")
 
     def add(self, *objects):
@@ -70,10 +71,13 @@ class Rack(Site):
             apps.template(name, claim or self.claim_spec()), apps.workload(kind, name, name, pod, **size)
         )
         eventually(f"{name} to be bound", lambda: len(self.bound(name)) == replicas)
-        ready = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
         for bound in self.bound(name):
-            self.cluster.request("PATCH", self.path("pod", bound, "status"), ready, content_type=MERGE)
+            self.set_ready(bound)
         return self.bound(name)
+
+    def set_ready(self, pod):
+        ready = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
+        self.cluster.request("PATCH", self.path("pod", pod, "status"), ready, content_type=MERGE)
 
     def pods(self, app):
         return self.cluster.request("GET", f"{self.path('pod')}?labelSelector=app%3D{app}")["items"]
@@ -184,6 +188,56 @@ def test_a_budget_refuses_and_then_allows_and_replacements_stay_off(rack, operat
     rack.until_bound(*waiting)
     again = rack.uncordon()
     assert (again.returncode, again.stdout) == (0, f"device {rack.eth1} already uncordoned\n")
+
+
+def at_the_limit(rack, **pod):
+    """Two replicas use up a lock limit of 1. Returns their names, and a new node with a clean device."""
+    rack.adopt(lockLimits={"default": 1})
+    old = rack.serve("web", 2, **pod)
+    rack.publish(spare := rack.node("n2"), ["eth2"], extractors=None, fenced=False)
+    return old, spare
+
+
+@pytest.mark.parametrize("what", ["device", "node"])
+def test_a_namespace_at_its_lock_limit_is_drained_within_its_budget(rack, operator, what):
+    old, spare = at_the_limit(rack)
+    rack.budget("keep", "web", 1)
+    rack.run("waiter", "b")
+    with ThreadPoolExecutor() as threads:
+        if what == "device":
+            drain = threads.submit(lambda: rack.drain("--timeout=100s").check_returncode())
+        else:
+            drain = threads.submit(rack.cluster.kubectl, "drain", rack.there, "--timeout=100s", timeout=120)
+        (first,) = eventually("a replacement", lambda: {*rack.bound("web")} - {*old}, process=operator)
+        assert rack.in_use().count("eth2") == 1
+        assert len({*rack.bound("web")} & {*old}) == 1
+        rack.set_ready(first)
+        drain.result()
+    eventually("both replicas to have moved", lambda: rack.in_use() == ["eth2", "eth2"])
+    assert rack.node_of(first) == spare
+    assert rack.allocation("waiter") is None
+    if what == "device":
+        rack.uncordon()
+
+
+def test_a_namespace_at_its_lock_limit_leaves_a_lost_node(rack, operator):
+    old, spare = at_the_limit(rack, terminationGracePeriodSeconds=3)
+    taints = [{"key": "node.kubernetes.io/unreachable", "effect": e} for e in ("NoSchedule", "NoExecute")]
+    node = f"/api/v1/nodes/{rack.there}"
+    rack.cluster.request("PATCH", node, {"spec": {"taints": taints}}, content_type=MERGE)
+    ends = [
+        rack.cluster.request("DELETE", rack.path("pod", pod))["metadata"]["deletionTimestamp"] for pod in old
+    ]
+    eventually("both replacements", lambda: len(rack.bound("web")) == 4, process=operator)
+    assert [rack.node_of(pod) for pod in {*rack.bound("web")} - {*old}] == [spare, spare]
+    assert rack.in_use() == ["eth1", "eth1", "eth2", "eth2"]
+    allocations = (
+        one["status"]["allocation"] for one in rack.cluster.request("GET", rack.path("claim"))["items"]
+    )
+    new = [one for one in allocations if one["devices"]["results"][0]["device"] == "eth2"]
+    assert min(one["allocationTimestamp"] for one in new) >= max(ends)
+    (driver,) = answer(rack.cluster, "capacity", "--driver", rack.driver)["drivers"]
+    assert driver["lockLimits"] == [{"namespace": rack.namespace, "devices": 1, "limit": 1}]
 
 
 def test_an_unreconstructable_device_becomes_usable(rack, operator):
