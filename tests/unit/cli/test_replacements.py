@@ -269,7 +269,9 @@ def test_a_pod_from_before_the_conversion_is_a_victim(cli):
     assert [victim["name"] for victim in found["pods"][0]["plan"]["victims"]] == ["web-0"]
 
 
-@pytest.mark.parametrize(("deleted", "moves"), [(None, 1), (o.EPOCH, 0), ("2020-01-01T00:00:00Z", 1)])
+@pytest.mark.parametrize(
+    ("deleted", "moves"), [(None, 1), ("2026-01-01T00:00:30Z", 0), ("2020-01-01T00:00:00Z", 1)]
+)
 def test_nothing_moves_for_a_pod_whose_device_is_being_freed(cli, deleted, moves):
     dump, (claim, pod) = Dump("Deployment"), holder("old", "B", "c/eth1", controller=False)
     pod["metadata"]["deletionTimestamp"] = deleted
