@@ -1,11 +1,13 @@
 """Warning events about problems that the driver cannot solve: on the Node, or on a claim for its owner.
 
-Failing to write an event is only logged. An event is not repeated within an hour.
+An event that a throttled API server refuses is written later. Other failures are only logged. An event is not
+repeated within an hour.
 """
 
 import threading
 import time
 import uuid
+from collections import deque
 from dataclasses import dataclass
 
 import structlog
@@ -22,6 +24,7 @@ REPEAT = 3600.0
 MAX_MESSAGE = 1024
 MAX_STEM = 200
 """Characters of the object's name in the name of the event."""
+_SHORTEST_PAUSE = 0.1
 
 
 @dataclass(eq=False)
@@ -34,6 +37,8 @@ class DriverEvents:
 
     def __post_init__(self) -> None:
         self._written: dict[tuple[str, str, str], float] = {}
+        self._kept: deque[JsonObject] = deque(maxlen=REMEMBERED)
+        self._catching_up = False
         self._guard = threading.Lock()
         self._log = structlog.get_logger("affinity_driver.events")
 
@@ -73,7 +78,34 @@ class DriverEvents:
             "lastTimestamp": format_time(now),
             "count": 1,
         }
+        with self._guard:
+            if self._catching_up:
+                self._kept.append(event)
+                return
+        if pause := self._write(event):
+            with self._guard:
+                if not self._catching_up:
+                    self._catching_up = True
+                    threading.Thread(target=self._catch_up, args=(pause,), name="events", daemon=True).start()
+
+    def _write(self, event: JsonObject) -> float:
+        """Write an event, or keep it if the server is throttled. Returns the seconds to wait in that case."""
         try:
-            self.api.create(f"/api/v1/namespaces/{namespace}/events", event)
+            self.api.create(f"/api/v1/namespaces/{event['metadata']['namespace']}/events", event)
         except ApiError as error:
-            self._log.warning("cannot write event", reason=reason, error=str(error))
+            if error.code == 429:
+                with self._guard:
+                    self._kept.append(event)
+                return max(error.retry_after, _SHORTEST_PAUSE)
+            self._log.warning("cannot write event", reason=event["reason"], error=str(error))
+        return 0.0
+
+    def _catch_up(self, pause: float) -> None:
+        while True:
+            time.sleep(pause)
+            with self._guard:
+                if not self._kept:
+                    self._catching_up = False
+                    return
+                event = self._kept.popleft()
+            pause = self._write(event)

@@ -6,6 +6,7 @@ that they do not know.
 
 import json
 import socket
+import time
 from collections.abc import Iterator, Mapping
 from typing import Self
 from urllib.parse import urlencode
@@ -30,10 +31,15 @@ KEEPALIVE = [
     (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3),
 ]
 """Notices a dead connection within 30 seconds, and keeps proxies from closing an idle one."""
+_RETRIES = 10
+_LONGEST_PAUSE = 60
 
 
 class ApiError(Exception):
     """An error status of the API server. ``code`` is the HTTP status, 0 if there was no answer."""
+
+    retry_after = 0.0
+    """Seconds for which a throttled server wants no further request."""
 
     def __init__(self, code: int, reason: str, message: str) -> None:
         super().__init__(f"{code} {reason}: {message}" if code else message)
@@ -62,7 +68,8 @@ class WatchEvent(str):
 class KubeClient:
     """Reads and writes API objects as JSON; paths start with ``/api`` or ``/apis``.
 
-    Safe for threads. ``timeout`` in seconds applies to each call. All methods raise ApiError.
+    Safe for threads. ``timeout`` in seconds applies to each call. Within that time, a throttled request is
+    repeated after its ``Retry-After``. All methods raise ApiError.
     """
 
     def __init__(self, login: Login, timeout: float = 10.0, user_agent: str = "affinity-driver") -> None:
@@ -107,7 +114,7 @@ class KubeClient:
         try:
             with self._request("GET", f"{path}?{urlencode(query)}", seconds + 15.0, stream=True) as response:
                 if response.status != 200:
-                    raise _error(response.status, response.data)
+                    raise _refusal(response)
                 for line in response:
                     event = decode(line)
                     if event["type"] == "ERROR":
@@ -129,12 +136,21 @@ class KubeClient:
         content: str = "application/json",
     ) -> JsonObject:
         seconds = self._timeout if timeout is None else max(0.1, min(timeout, self._timeout))
-        try:
-            response = self._request(method, path, seconds, body, content)
-        except OSError as error:
-            raise ApiError(0, "", f"{method} {path}: no answer from the API server: {error}") from error
-        if response.status >= 300:
-            raise _error(response.status, response.data)
+        deadline = time.monotonic() + seconds
+        for retries_left in range(_RETRIES, -1, -1):
+            try:
+                response = self._request(method, path, seconds, body, content)
+            except OSError as error:
+                raise ApiError(0, "", f"{method} {path}: no answer from the API server: {error}") from error
+            if response.status < 300:
+                break
+            refusal = _refusal(response)
+            seconds = deadline - time.monotonic() - refusal.retry_after
+            # Without Retry-After, it is admission that refuses a write, and other writes may pass.
+            is_busy = refusal.code == 429 and (method == "GET" or "Retry-After" in response.headers)
+            if not is_busy or not retries_left or seconds < 0.1:
+                raise refusal
+            time.sleep(refusal.retry_after)
         try:
             result: JsonObject = decode(response.data) if response.data else {}
         except ValueError as error:
@@ -153,6 +169,14 @@ class KubeClient:
         headers = {"Accept": "application/json", "Content-Type": content, "User-Agent": self._user_agent}
         limits = (min(timeout, self._timeout), timeout)
         return self._session.request(method, path, body, headers, limits, stream=stream)
+
+
+def _refusal(response: urllib3.BaseHTTPResponse) -> ApiError:
+    error = _error(response.status, response.data)
+    if response.status == 429:
+        asked = response.headers.get("Retry-After", "")
+        error.retry_after = min(float(asked), _LONGEST_PAUSE) if asked.isdecimal() else 1.0
+    return error
 
 
 def _error(code: int, body: bytes) -> ApiError:

@@ -182,7 +182,7 @@ class DriverHandlers(Handlers):
         return super()._wanted() and self._replica.rules_fence()
 
     async def _handle(self, login: Login) -> None:
-        async with Client(login) as client:
+        async with Client(login, role=self._wanted) as client:
             controller, rules = self._replica.controller, self._replica.feed(TAINT_RULES).kind
             fences = Fences(
                 client,

@@ -63,6 +63,7 @@ class StatusWriter:
         self._notes: dict[str, _Note] = {}
         self._noted = threading.Condition()
         self._stopping = False
+        self._throttled_until = 0.0
         self._thread = threading.Thread(target=self._run, name="status", daemon=True)
         self._log = structlog.get_logger("affinity_driver.status")
 
@@ -117,15 +118,20 @@ class StatusWriter:
                         return None
                 now = time.monotonic()
                 uid = min(self._notes, key=lambda uid: self._notes[uid].at, default=None)
-                if uid is not None and (self._stopping or self._notes[uid].at <= now):
+                if uid is None:
+                    self._noted.wait()
+                    continue
+                due = max(self._notes[uid].at, self._throttled_until)
+                if self._stopping or due <= now:
                     return uid, self._notes.pop(uid)
-                self._noted.wait(None if uid is None else self._notes[uid].at - now)
+                self._noted.wait(due - now)
 
     def _retry(self, uid: str, note: _Note, error: ApiError) -> None:
         pause = min(MAX_BACKOFF, 2.0 ** min(note.failures, 10))
         again = replace(note, at=time.monotonic() + pause, failures=note.failures + 1)
         with self._noted:
             self._notes.setdefault(uid, again)  # a newer note wins
+            self._throttled_until = time.monotonic() + error.retry_after
         self._log.warning("status not written, will retry", claim=str(note), error=str(error), seconds=pause)
         # The API server refuses status.devices with 403 or, for resourceclaims/driver, with 422.
         if error.code == 403 or (error.code == 422 and "resourceclaims/driver" in error.message):

@@ -71,6 +71,7 @@ class Loop:
                 pause = 0.2 if conflict else _backoff(0.5, failures)
                 self._log.warning("failed, will retry", error=str(error), seconds=pause, exc_info=not known)
                 self.failed(error, failures)
+                self._wait_if_throttled(error)
             if self._wake.wait(pause):
                 self._stopping.wait(min(pause, 1.0) if failures else COALESCE)
             self._stopping.wait(self.calm())
@@ -91,7 +92,12 @@ class Loop:
                 known = isinstance(error, ApiError)
                 log = self._log.debug if known else self._log.warning
                 log("watch ended", collection=collection, error=str(error), exc_info=not known)
+                self._wait_if_throttled(error)
             self._stopping.wait(_backoff(0.2, failures))
+
+    def _wait_if_throttled(self, error: Exception) -> None:
+        if isinstance(error, ApiError) and error.retry_after:
+            self._stopping.wait(error.retry_after)
 
 
 def _backoff(first: float, failures: int) -> float:

@@ -114,7 +114,7 @@ class Replica:
         identity = settings.identity or unique_identity()
         random = Random()
         self.login = Login(settings.kubeconfig, settings.context, settings.impersonation)
-        self.client = Client(self.login)
+        self.client = Client(self.login, role=lambda: self.elector.leading and self.elector.term)
         loop = asyncio.get_running_loop()
         self.elector: Elector | Alone
         if settings.leader_elect:

@@ -77,7 +77,7 @@ class Admission:
         self.settings = settings
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.login = Login(settings.kubeconfig, settings.context, settings.impersonation)
-        self.client = Client(self.login)
+        self.client = Client(self.login, role=lambda: "every replica writes")
         self.peers = Peers()
         self.environment = extraction.environment()
         self.registry = CollectorRegistry()

@@ -4,6 +4,9 @@ The official package logs in, but does not send these requests: it encodes bodie
 written byte for byte as Go would write it.
 
 Every request has a deadline. :mod:`errors` says what a failure means for a write.
+
+A throttled request (429) is repeated after its ``Retry-After``, so that a caller does not begin a whole list
+or round again. A request with a deadline of its own is sent once, because its caller has to keep to a Lease.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ import aiohttp
 from sharing_affinity.api.decoding import decode
 from sharing_affinity.kubeconfig import AccessError as AccessError
 from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, error_of
+from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError, error_of
 from sharing_affinity.runtime.kube.login import Credentials, Login
 
 MERGE_PATCH: Final = "application/merge-patch+json"
@@ -29,6 +32,8 @@ STRATEGIC_PATCH: Final = "application/strategic-merge-patch+json"
 JSON_PATCH: Final = "application/json-patch+json"
 JSON: Final = "application/json"
 APPLY: Final = "application/apply-patch+yaml"
+RETRIES: Final = 10
+"""How often client-go repeats a request."""
 
 #: If the connection is cut, aiohttp repeats these requests by itself.
 _REPEATED: Final = frozenset({"PUT", "DELETE"})
@@ -40,11 +45,23 @@ _ESCAPES: Final = {character: f"\\u{ord(character):04x}" for character in "&<>\u
 
 
 class Client:
-    """Requests to one API server. Use one instance per event loop, and end it with `close`."""
+    """Requests to one API server. Use one instance per event loop, and end it with `close`.
 
-    def __init__(self, login: Login, *, user_agent: str = "sharing-affinity", timeout: float = 30.0) -> None:
+    Throttled writes are repeated only with ``role``, which returns what entitles this process to write. The
+    repetitions end when its value changes, or after ``timeout`` seconds, because the write may be outdated.
+    """
+
+    def __init__(
+        self,
+        login: Login,
+        *,
+        user_agent: str = "sharing-affinity",
+        timeout: float = 30.0,
+        role: Callable[[], object] | None = None,
+    ) -> None:
         self.login = login
         self.timeout = timeout
+        self._role = role
         self._headers = {"User-Agent": user_agent, "Accept": JSON}
         self._sessions: dict[str | None, aiohttp.ClientSession] = {}
         self._date = ""
@@ -95,7 +112,28 @@ class Client:
         except ValueError as error:
             raise NoAnswerError(f"{method} {path}: the answer is not JSON: {error}") from error
 
-    async def exchange(
+    async def exchange(self, method: str, path: str, data: bytes | None = None, **options: Any) -> bytes:
+        """Like `request`, with bytes as body and answer. ``accept`` is the media type of the answer."""
+        now, role = asyncio.get_running_loop().time, None if method == "GET" else self._role
+        began, entitled = now(), role and role()
+        for _ in range(RETRIES):
+            try:
+                return await self._attempt(method, path, data, **options)
+            except ApiError as error:
+                if not self._repeats(method, error, options.get("within")):
+                    raise
+                await asyncio.sleep(error.pause)
+                if role is not None and (role() != entitled or now() - began > self.timeout):
+                    raise
+        return await self._attempt(method, path, data, **options)
+
+    def _repeats(self, method: str, error: ApiError, within: float | None) -> bool:
+        if error.status != THROTTLED or within is not None:
+            return False
+        # Without Retry-After, it is admission that refuses a write, and other writes may pass.
+        return method == "GET" or (self._role is not None and error.retry_after is not None)
+
+    async def _attempt(
         self,
         method: str,
         path: str,
@@ -106,7 +144,6 @@ class Client:
         accept: str = "",
         within: float | None = None,
     ) -> bytes:
-        """Like `request`, with bytes as body and answer."""
         limit = self.timeout if within is None else within
         if limit <= 0:
             raise NoAnswerError("no time left for the request", sent=False)

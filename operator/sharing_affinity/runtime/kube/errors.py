@@ -12,6 +12,10 @@ Callers have to handle two errors differently:
 from __future__ import annotations
 
 import json
+from typing import Final
+
+THROTTLED: Final = 429
+_LONGEST_PAUSE: Final = 60.0
 
 
 class ApiError(Exception):
@@ -32,6 +36,11 @@ class ApiError(Exception):
         super().__init__(f"{status} {reason}: {message}" if reason else f"{status}: {message}")
         self.status, self.reason, self.message = status, reason, message
         self.causes, self.retry_after = causes, retry_after
+
+    @property
+    def pause(self) -> float:
+        """Seconds to wait before a throttled request is repeated."""
+        return 1.0 if self.retry_after is None else max(0.0, min(_LONGEST_PAUSE, self.retry_after))
 
 
 class NoAnswerError(Exception):

@@ -8,7 +8,7 @@ after a 410.
 Deletions are derived; duplicate and late events are dropped. `Reflector` does the I/O and handles all errors:
 connections that are cut or silent, 410, 429, 5xx, 403, kinds that are not served, lines that are not JSON. It
 resumes from the last *delivered* resourceVersion, and lists again only if the server no longer has that
-version.
+version. A throttled page is requested again until it comes, or until its continue token has expired.
 
 Delivery is awaited, so a slow consumer slows down the connection instead of filling memory. `Reflector.age`
 is the time since the last data from the server, bookmarks included. During a list the watch does not count as
@@ -38,12 +38,13 @@ from sharing_affinity.api import unseen
 from sharing_affinity.api.reader import shared
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.decoders import decoders
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
+from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.runtime.process.clock import elapsed
 from sharing_affinity.runtime.process.pacing import backoff
 
 PAGE: Final = 500
+_PAGE_TIMEOUT: Final = 30.0
 
 log = structlog.get_logger("reflector")
 
@@ -317,9 +318,9 @@ class Reflector:
                 else:
                     self._trouble(str(error))
                     # The server is only busy, and was not away.
-                    self._away |= error.status != 429 and self.status.watches == watches
+                    self._away |= error.status != THROTTLED and self.status.watches == watches
                 if error.retry_after is not None:
-                    await self._pause(min(error.retry_after, 30.0))
+                    await self._pause(error.pause)
                     continue
             except NoAnswerError as error:
                 # A watch from a later resourceVersion than the server's is silent, without bookmarks. So is
@@ -430,7 +431,7 @@ class Reflector:
                 self._heard()
                 if more := answer["metadata"].get("continue"):
                     # The server prepares the next page while this one is delivered.
-                    page = asyncio.ensure_future(self._read_page({**params, "continue": more}))
+                    page = asyncio.ensure_future(self._read_further_page({**params, "continue": more}))
                 for changes in _slices(self.known.page(answer.get("items") or [])):
                     changed = True
                     await self._deliver(self.kind, changes)
@@ -453,7 +454,21 @@ class Reflector:
         await self._list_done()
 
     async def _read_page(self, params: dict[str, str]) -> Any:
-        return await self._client.request("GET", self.kind.path, params=params, decoder=self._decoders.page)
+        # With a deadline, the client repeats nothing, and the status shows each refusal.
+        return await self._client.request(
+            "GET", self.kind.path, params=params, decoder=self._decoders.page, within=_PAGE_TIMEOUT
+        )
+
+    async def _read_further_page(self, params: dict[str, str]) -> Any:
+        delays = self._fresh_backoff()
+        while True:
+            try:
+                return await self._read_page(params)
+            except ApiError as error:
+                if error.status != THROTTLED:
+                    raise
+                self._trouble(str(error))
+                await asyncio.sleep(max(error.pause, next(delays)))
 
     async def _list_done(self) -> None:
         async with self._listed:

@@ -101,13 +101,17 @@ async def pages(client: Client, kind: Kind, fields: str = "") -> AsyncIterator[d
         params["continue"] = more
 
 
-async def _listed(client: Client, kind: Kind, fields: str = "") -> list[dict[str, Any]]:
+async def _listed(
+    client: Client, kind: Kind, fields: str = "", *, again: bool = True
+) -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = []
     typed = {"kind": kind.kind, "apiVersion": kind.group_version}
     try:
         async for page in pages(client, kind, fields):
             found += [{**item, **typed} for item in page.get("items") or []]
     except ApiError as error:
+        if error.status == 410 and again:  # the continue token has expired while the server was busy
+            return await _listed(client, kind, fields, again=False)
         if error.status != 404:
             raise
         if not kind.optional:

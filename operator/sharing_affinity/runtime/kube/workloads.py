@@ -11,7 +11,7 @@ from sharing_affinity.api.controllers import VERSIONS, Ref
 from sharing_affinity.engine.workloads.objects import BY_UID, Answers
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import TEMPLATES, Kind
 from sharing_affinity.runtime.process.pacing import Pacer
 
@@ -23,7 +23,8 @@ AT_ONCE: Final = 8
 
 
 async def read(client: Client, refs: Iterable[Ref], pacer: Pacer | None = None) -> Answers:
-    """Nothing is raised. Once the server does not answer, the remaining objects fail without a request."""
+    """Nothing is raised. Once the server does not answer, or stays throttled, the remaining objects fail
+    without a request."""
     found: dict[Ref, dict[str, Any]] = {}
     failed = dict.fromkeys(refs, 0)
     todo = iter(tuple(failed))
@@ -36,6 +37,8 @@ async def read(client: Client, refs: Iterable[Ref], pacer: Pacer | None = None) 
                 raw = await (_find(client, ref.name) if ref.kind == BY_UID else _get(client, ref))
             except ApiError as error:
                 failed[ref] = error.status
+                if error.status == THROTTLED:
+                    return
             except NoAnswerError:
                 return
             else:

@@ -2,7 +2,8 @@
 
 Repeated Events become one Event with a series count. Events are written after claims. While they wait, a new
 Event about an object replaces the old one with the same reason; if there are still too many, some are dropped
-and counted. Reasons are stable, because people alert on them.
+and counted. An Event that a throttled API server refuses waits again. Reasons are stable, because people
+alert on them.
 """
 
 from __future__ import annotations
@@ -20,13 +21,14 @@ import structlog
 from sharing_affinity.api import names
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import EVENTS, FEEDS
 from sharing_affinity.runtime.process.clock import micro_time
 from sharing_affinity.runtime.process.pacing import Pacer
 
 CONTROLLER: Final = "sharingaffinity.dev/operator"
 NOTE_LIMIT: Final = 1000
+_SHORTEST_PAUSE: Final = 0.1
 _URGENT: Final = (NoticeReason.MIXED_KEYS, NoticeReason.EVICTED, NoticeReason.EVICTION_REFUSED)
 """Events with these reasons are written first, however many others wait."""
 _VERSIONS: Final = {kind.kind: kind.group_version for kind in FEEDS}
@@ -97,6 +99,8 @@ class Recorder:
         self._clock, self._wall, self._new_id, self._dropped = clock, wall, new_id, dropped
         self._queue: OrderedDict[tuple[About, str], _Event] = OrderedDict()
         self._longest = waiting
+        self._writing = ""
+        """The UID of the object whose Event is being written, unless that is withdrawn."""
         self._work = asyncio.Event()
         self._rest = asyncio.Event()
         self._known: OrderedDict[tuple[About, str, str], _Series] = OrderedDict()
@@ -140,6 +144,8 @@ class Recorder:
 
     def withdraw(self, uid: str) -> None:
         """Do not write the waiting Events about an object, because its problem is solved."""
+        if uid == self._writing:
+            self._writing = ""
         for key in [key for key in self._queue if key[0].uid == uid]:
             self._forget(self._queue.pop(key))
 
@@ -160,12 +166,25 @@ class Recorder:
             if not self._queue:
                 continue
             _, event = self._queue.popitem(last=False)
+            self._writing = event.about.uid
             try:
                 await self._write(event)
             except (ApiError, NoAnswerError) as error:
+                if isinstance(error, ApiError) and error.status == THROTTLED:
+                    self._keep(event)
+                    await asyncio.sleep(max(error.pause, _SHORTEST_PAUSE))
+                    continue
                 self._dropped()
                 about = f"{event.about.namespace}/{event.about.name}"
                 log.debug("event not written", about=about, problem=str(error))
+
+    def _keep(self, event: _Event) -> None:
+        """Queue a refused Event behind the others, because the limit may be that of its namespace alone."""
+        key = (event.about, event.reason)
+        if self._writing == event.about.uid:
+            self._queue.setdefault(key, event)
+        if key not in self._queue or self._queue[key].note != event.note:
+            self._forget(event)
 
     async def flush(self, seconds: float) -> None:
         """Wait for waiting Events to be written."""

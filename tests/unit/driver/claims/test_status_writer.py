@@ -109,3 +109,16 @@ def test_status_of_a_claim_on_another_node_is_not_written(still_known: bool) -> 
     made.start(NodeState("boot", {}))
     made.stop(PATIENCE)
     assert observed.outcomes == ["unchanged"]
+
+
+def test_after_a_throttled_write_all_claims_wait(monkeypatch):
+    clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(status_writer, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    tested = writer(None, Observed())
+    monkeypatch.setattr(tested._noted, "wait", lambda seconds: setattr(clock, "now", clock.now + seconds))
+    for name in ("first", "second"):
+        tested.changed("default", name, name)
+    throttled = ApiError(429, "TooManyRequests", "later")
+    throttled.retry_after = 32.0
+    tested._retry(*tested._next(), throttled)
+    assert (tested._next()[0], clock.now) == ("second", pytest.approx(32 + status_writer.SETTLE))

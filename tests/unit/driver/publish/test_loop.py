@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator, Mapping
+from unittest.mock import Mock
 
 import pytest
 
@@ -79,3 +80,18 @@ def test_a_watch_survives_unexpected_errors() -> None:
     made.stop()
     api.close()
     made.join(PATIENCE)
+
+
+@pytest.mark.parametrize("part", ["pass", "watch"])
+def test_a_throttled_loop_waits_for_retry_after(part: str) -> None:
+    throttled = ApiError(429, "TooManyRequests", "later")
+    throttled.retry_after = 32.0
+
+    def sync() -> float:
+        raise throttled
+
+    made = Loop(Watched(throttled), "test", sync, {SLICES: ""}, lambda error, times: None)
+    made._stopping = Mock(is_set=Mock(side_effect=[False, True]))
+    made._wake = Mock()
+    made._run() if part == "pass" else made._watch(SLICES)
+    assert made._stopping.wait.call_args_list[0].args == (32.0,)

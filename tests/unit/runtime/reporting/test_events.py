@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import datetime
 from collections.abc import Callable
 from typing import Any, cast
 
+import pytest
 from harness import virtual_time
 from harness.background import in_background
 
@@ -124,3 +126,36 @@ async def test_a_series_that_has_ended_takes_no_memory():
         recorder.emit(POD, reason, "waits for a device")
         now += 400.0
     assert [reason for _, reason, _ in recorder._known] == ["Recent", "New"]
+
+
+class Throttled(Server):
+    """Refuses the first request after a second."""
+
+    async def request(self, method: str, path: str, **request: Any) -> Any:
+        if self.asked:
+            return await super().request(method, path, **request)
+        self.asked.append(method)
+        await asyncio.sleep(1)
+        raise ApiError(429, "TooManyRequests", "later", retry_after=20)
+
+
+@pytest.mark.parametrize(
+    ("meanwhile", "written"),
+    [
+        (lambda recorder: None, ["old"]),
+        (lambda recorder: recorder.emit(POD, "NoDevice", "new"), ["new"]),
+        (lambda recorder: recorder.withdraw(POD.uid), []),
+    ],
+    ids=["unchanged", "replaced", "solved"],
+)
+async def test_a_throttled_event_waits_unless_it_is_outdated(meanwhile, written) -> None:
+    recorder = recorder_for(server := Throttled(), virtual_time.now)
+    async with in_background(recorder.run()):
+        recorder.emit(POD, "NoDevice", "old")
+        await asyncio.sleep(0.5)
+        meanwhile(recorder)
+        await asyncio.sleep(20)
+        assert len(server.asked) == 1
+        await asyncio.sleep(1)
+        assert server.notes == written
+        assert recorder.emit(POD, "NoDevice", "old") is ("old" not in written)
