@@ -43,6 +43,10 @@ spec:
           type: string
           description: Reason of the Ready condition
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Heartbeat
+          type: date
+          description: When the operator last confirmed the status. After 2 minutes, the status is stale
+          jsonPath: .status.lastHeartbeatTime
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -203,6 +207,12 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
+                lastHeartbeatTime:
+                  description: |-
+                    When the operator last confirmed this status. It does so about once a minute. After 2 minutes, no
+                    operator works, and the status may be wrong.
+                  type: string
+                  format: date-time
                 conditions:
                   description: |-
                     Accepted: every extractor compiles and the cost budget holds. OthersAffected: workloads that exist

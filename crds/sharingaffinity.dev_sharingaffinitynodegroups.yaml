@@ -51,6 +51,10 @@ spec:
           type: string
           description: Reason of the Ready condition
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Heartbeat
+          type: date
+          description: When the operator last confirmed the status. After 2 minutes, the status is stale
+          jsonPath: .status.lastHeartbeatTime
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -205,6 +209,12 @@ spec:
                   minimum: 0
                 pausedUntil:
                   description: The operator asks for no node before this time. A change of the spec ends the pause.
+                  type: string
+                  format: date-time
+                lastHeartbeatTime:
+                  description: |-
+                    When the operator last confirmed this status. It does so about once a minute. After 2 minutes, no
+                    operator works, and the status may be wrong.
                   type: string
                   format: date-time
                 conditions:

@@ -66,6 +66,10 @@ spec:
           type: string
           priority: 1
           jsonPath: .status.nodeName
+        - name: Updated
+          type: date
+          description: When the operator last changed the status. It writes only after a change
+          jsonPath: .metadata.managedFields[?(@.subresource=="status")].time
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp

@@ -62,6 +62,10 @@ spec:
           type: string
           priority: 1
           jsonPath: .spec.nodeName
+        - name: Updated
+          type: date
+          description: When the operator last changed the status. It writes only after a change
+          jsonPath: .metadata.managedFields[?(@.manager=="sharing-affinity")].time
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp

@@ -3,7 +3,7 @@ devices.
 
 The rule is owned by the object. So deleting the object gives the devices back to kube-scheduler, also while
 no operator runs, and no finalizer is needed. The handlers write no annotations either: they compare what is
-there with what there has to be, for every event.
+there with what there has to be, for every event but a heartbeat.
 
 They run only while this replica leads; a new leader sees all objects again.
 """
@@ -20,7 +20,7 @@ import structlog
 
 from sharing_affinity.api import fence_of, names
 from sharing_affinity.engine import DriverStatus
-from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube import heartbeats, snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, Kind
@@ -124,9 +124,14 @@ def make_registry(fences: Fences) -> kopf.OperatorRegistry:
     """The handlers. ``on.event`` is the only kind that neither adds finalizers nor annotates objects."""
     registry = kopf.OperatorRegistry()
     group, version = fences.rules.group_version.split("/")
+    contents = heartbeats.Contents()
 
     @kopf.on.event(names.GROUP, names.VERSION, names.DRIVER_PLURAL, registry=registry)
-    async def driver_changed(name: str, **_: Any) -> None:
+    async def driver_changed(name: str, uid: str, event: kopf.RawEvent, **_: Any) -> None:
+        if event["type"] == "DELETED":
+            contents.forget(uid)
+        elif not contents.changed(event["object"]) and event["type"] == "MODIFIED":
+            return
         await fences.keep(name)
 
     @kopf.on.event(group, version, fences.rules.plural, registry=registry)

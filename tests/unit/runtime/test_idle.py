@@ -86,6 +86,30 @@ async def test_with_all_features_on_each_task_looks_about_once_a_minute(leading,
     assert max(calls.values()) <= 4, calls
 
 
+@pytest.mark.parametrize(("leading", "heartbeats"), [(True, (9, 10)), (False, (0,))])
+async def test_at_rest_drivers_and_node_groups_get_a_heartbeat_each_minute(
+    leading, heartbeats, calls, monkeypatch
+):
+    monkeypatch.setattr(others_affected, "apply_status", AsyncMock())  # it never finds its condition stored
+    async with at_rest(calls, *adopted(), group=True, leading=leading) as loops:
+        loops.client.requests.clear()
+        await asyncio.sleep(600)
+    requests = loops.client.requests
+    assert requests["PATCH", "sharingaffinitydrivers"] in heartbeats
+    assert requests["PATCH", "nics"] in heartbeats
+    assert requests["PATCH", "sharingaffinitypools"] == requests["PATCH", "sharingaffinityslices"] == 0
+
+
+async def test_a_leader_without_current_data_confirms_no_status(calls):
+    (feed := listing()).status.synced = True
+    async with at_rest(calls, *adopted(), group=True, feeds=[feed]) as loops:
+        assert loops.client.requests["PATCH", "sharingaffinitydrivers"]
+        feed.fresh = False
+        loops.client.requests.clear()
+        await asyncio.sleep(600)
+    assert not [plural for verb, plural in loops.client.requests if verb == "PATCH"]
+
+
 async def test_features_that_are_off_do_not_follow_the_pods(calls):
     async with at_rest(calls, o.device_class(), *o.equipped("node-a")) as loops:
         for number in range(10):

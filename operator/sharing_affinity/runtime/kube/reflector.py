@@ -5,10 +5,10 @@ relist, so their allocations would stay. The official client encodes every objec
 after a 410.
 
 `Known` is pure: it remembers names, uids and resourceVersions, and turns lists and watch events into changes.
-Deletions are derived; duplicate and late events are dropped. `Reflector` does the I/O and handles all errors:
-connections that are cut or silent, 410, 429, 5xx, 403, kinds that are not served, lines that are not JSON. It
-resumes from the last *delivered* resourceVersion, and lists again only if the server no longer has that
-version. A throttled page is requested again until it comes, or until its continue token has expired.
+Deletions are derived; heartbeats, duplicate and late events are dropped. `Reflector` does the I/O and handles
+all errors: connections that are cut or silent, 410, 429, 5xx, 403, kinds that are not served, lines that are
+not JSON. It resumes from the last *delivered* resourceVersion, and lists again only if the server no longer
+has that version. A throttled page is requested again until it comes, or until its continue token has expired.
 
 Delivery is awaited, so a slow consumer slows down the connection instead of filling memory. `Reflector.age`
 is the time since the last data from the server, bookmarks included. During a list the watch does not count as
@@ -36,6 +36,7 @@ import structlog
 
 from sharing_affinity.api import unseen
 from sharing_affinity.api.reader import shared
+from sharing_affinity.runtime.kube import heartbeats
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.decoders import decoders
 from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError, RestoredError
@@ -85,11 +86,12 @@ Change = Upsert | Removal | ListBegun | ListEnded
 class Known:
     """The delivered objects of one kind, and the changes that a list or event brings."""
 
-    __slots__ = ("_kind", "_objects", "_unlisted", "resource_version")
+    __slots__ = ("_contents", "_kind", "_objects", "_unlisted", "resource_version")
 
     def __init__(self, kind: Kind) -> None:
         self._kind = kind
         self._objects: dict[tuple[str, str], tuple[str, int]] = {}
+        self._contents = heartbeats.Contents() if kind.kind in heartbeats.KINDS else None
         self._unlisted: set[tuple[str, str]] | None = None
         #: The resourceVersion of this state; 0 before the first list.
         self.resource_version = 0
@@ -124,7 +126,7 @@ class Known:
         changes: list[Change] = []
         for key in [key for key in self._objects if key in self._unlisted]:
             uid, _ = self._objects.pop(key)
-            changes.append(Removal(self._kind.kind, *key, uid))
+            changes.append(self._removal(key, uid))
         self._unlisted = None
         self.resource_version = version
         return changes
@@ -152,7 +154,7 @@ class Known:
             # A late deletion concerns an earlier object of this name.
             if known is not None and known[0] == meta["uid"]:
                 del self._objects[key]
-                changes.append(Removal(self._kind.kind, *key, meta["uid"]))
+                changes.append(self._removal(key, meta["uid"]))
         elif event["type"] != "BOOKMARK":
             changes = self._upsert(raw, _key(meta), version)
         self.resource_version = max(self.resource_version, version)
@@ -163,6 +165,11 @@ class Known:
         self.resource_version = 0
         self.begin()
         return self.end("0")
+
+    def _removal(self, key: tuple[str, str], uid: str) -> Removal:
+        if self._contents is not None:
+            self._contents.forget(uid)
+        return Removal(self._kind.kind, *key, uid)
 
     def _upsert(self, raw: dict[str, Any], key: tuple[str, str], version: int) -> list[Change]:
         meta = raw["metadata"]
@@ -175,8 +182,10 @@ class Known:
             elif version < known[1]:
                 return []
             else:
-                changes.append(Removal(self._kind.kind, *key, known[0]))
+                changes.append(self._removal(key, known[0]))
         self._objects[key] = (uid, version)
+        if self._contents is not None and not self._contents.changed(raw):
+            return changes
         # Nothing reads these, and they are half of a decoded object.
         meta.pop("managedFields", None)
         raw["kind"], raw["apiVersion"] = self._kind.kind, self._kind.group_version

@@ -1,21 +1,20 @@
 """Shows in each SharingAffinityDriver how far it is: conditions, and the number of its pools and devices.
 
 The engine knows all of it. The leader asks after a change, at most every two seconds, and writes what differs
-by server-side apply.
+by server-side apply. Without a change, it looks once a minute, and renews the heartbeat.
 """
 
 from __future__ import annotations
 
 import asyncio
 import datetime
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 import structlog
 
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import DriverReason, ExtractorReason, NoticeReason, PoolState
 from sharing_affinity.engine import DriverStatus, Engine
 from sharing_affinity.runtime.kube.client import Client
@@ -23,8 +22,8 @@ from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES
 from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
-from sharing_affinity.runtime.reporting.statuses import extractors_healthy, keep_times, make_condition
-from sharing_affinity.runtime.reporting.views import apply_status
+from sharing_affinity.runtime.reporting.live_status import LiveStatus
+from sharing_affinity.runtime.reporting.statuses import extractors_healthy, make_condition
 
 INTERVAL: Final = 2.0
 CHECK: Final = 60.0
@@ -129,7 +128,7 @@ class DriverConditions:
         self._ask, self._blind, self._leading, self._rules_served = ask, blind, leading, rules_served
         self._failing, self._now, self._wall = failing, now, wall
         self._revisions = revisions
-        self._written: dict[str, dict[str, Any]] = {}
+        self._written: dict[str, LiveStatus] = {}
         """What is stored, by UID."""
 
     async def run(self) -> None:
@@ -161,12 +160,10 @@ class DriverConditions:
 
     async def _show(self, status: DriverStatus) -> None:
         view = driver_view(status, rules_served=self._rules_served())
-        if self._written.get(status.uid) == view or not self._leading():
+        live = self._written.setdefault(
+            status.uid, LiveStatus(self._client, DRIVERS, self._now, lambda: self._wall().timestamp())
+        )
+        if live.is_shown(view) or not self._leading():
             return
         await self._pacer.wait()
-        stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", status.name))
-        known = (stored.get("status") or {}).get("conditions") or ()
-        times = keep_times(view["conditions"], known, format_time(self._wall().timestamp()))
-        content = {**view, "conditions": times}
-        await apply_status(self._client, DRIVERS, status.name, content, status.uid)
-        self._written[status.uid] = view
+        await live.write(status.name, status.uid, view)

@@ -10,13 +10,12 @@ from __future__ import annotations
 import asyncio
 import time
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import structlog
 
 from sharing_affinity.api import names
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import GroupReason
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.features.node_groups.fleet import Fleet
@@ -28,9 +27,8 @@ from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, PODS
 from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.events import About, Recorder
+from sharing_affinity.runtime.reporting.live_status import LiveStatus
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
-from sharing_affinity.runtime.reporting.statuses import keep_times
-from sharing_affinity.runtime.reporting.views import apply_status
 from sharing_affinity.runtime.scaling.group_status import group_status, pause_message, rest_message
 from sharing_affinity.runtime.scaling.placeholder_writes import PlaceholderWrites, Problem, is_refusal
 from sharing_affinity.runtime.scaling.planning import Planning
@@ -162,7 +160,7 @@ class _Group:
         self._steering = Steering()
         self._problem: Problem | None = None
         self.check_at = self._status_at = 0.0
-        self._written: dict[str, Any] = {}
+        self._status = LiveStatus(around.client, NODE_GROUPS, around.controller.now, time.time)
 
     async def reconcile(self, fleet: Fleet) -> bool:
         """Returns whether only a change can bring more work."""
@@ -234,22 +232,15 @@ class _Group:
             ready=problem is None and "pausedUntil" not in status,
             limited=orders.limited,
         )
-        if status == self._written or not around.lead.leading or now < self._status_at:
-            return status == self._written
+        if (is_shown := self._status.is_shown(status)) or not around.lead.leading or now < self._status_at:
+            return is_shown
         self._status_at = now + STATUS
         try:
-            stored = await around.client.request("GET", NODE_GROUPS.item("", group.name))
-            known = (stored.get("status") or {}).get("conditions") or ()
-            timed = {
-                **status,
-                "conditions": keep_times(status["conditions"], known, format_time(time.time())),
-            }
-            await apply_status(around.client, NODE_GROUPS, group.name, timed, group.meta.uid)
+            await self._status.write(group.name, group.meta.uid, status)
         except (ApiError, NoAnswerError) as error:
             # Holders need their keep pods all the same.
             log.debug("status not written", group=group.name, problem=str(error))
             return False
-        self._written = status
         return True
 
 

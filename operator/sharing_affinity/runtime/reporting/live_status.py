@@ -1,0 +1,60 @@
+"""Writes the status of a driver or a node group with a heartbeat, so that a stale `Ready` is recognisable.
+
+The heartbeat is part of the status, and has its field manager. So it vouches for the whole status, and an
+earlier version removes it after a rollback instead of letting it age.
+
+The operator may be upgraded before its custom resource definitions. It then writes the status without the
+field, only after a change, and tries the field again from time to time.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from sharing_affinity.api.reader import format_time
+from sharing_affinity.runtime.kube import heartbeats
+from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.reporting.statuses import keep_times
+from sharing_affinity.runtime.reporting.views import apply_status
+
+HEARTBEAT: Final = 50.0
+"""Seconds until a heartbeat is due. Writers look once a minute anyway, so it needs no timer of its own."""
+RECHECK: Final = 600.0
+"""Seconds until the field is tried again with a definition that lacks it."""
+
+
+class LiveStatus:
+    """The status of one object during one term. ``now`` times the heartbeats, and ``wall`` stamps them."""
+
+    def __init__(
+        self, client: Client, kind: Kind, now: Callable[[], float], wall: Callable[[], float]
+    ) -> None:
+        self._client, self._kind, self._now, self._wall = client, kind, now, wall
+        self._written: Mapping[str, Any] | None = None
+        self._due = self._unknown_until = -math.inf
+
+    def is_shown(self, status: Mapping[str, Any]) -> bool:
+        """Whether this status, which has no times, is stored with a recent heartbeat."""
+        return status == self._written and self._now() < self._due
+
+    async def write(self, name: str, uid: str, status: Mapping[str, Any]) -> None:
+        """Add the times, and write the status. Raises `ApiError`, `NoAnswerError`."""
+        stored: Mapping[str, Any] = await self._client.request("GET", self._kind.item("", name))
+        known, stamp = (stored.get("status") or {}).get("conditions") or (), format_time(self._wall())
+        timed = {**status, "conditions": keep_times(status["conditions"], known, stamp)}
+        now = self._now()
+        if now >= self._unknown_until:
+            try:
+                await apply_status(self._client, self._kind, name, {**timed, heartbeats.FIELD: stamp}, uid)
+            except (ApiError, NoAnswerError) as error:
+                # Server-side apply does not prune an unknown field. It answers with 500, and names it.
+                if heartbeats.FIELD not in str(error):
+                    raise
+                self._unknown_until = now + RECHECK
+        if now < self._unknown_until:
+            await apply_status(self._client, self._kind, name, timed, uid)
+        self._written, self._due = status, max(now + HEARTBEAT, self._unknown_until)
