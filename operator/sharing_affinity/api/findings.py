@@ -130,10 +130,10 @@ class Cause(Enum):
         Actor.ADMINISTRATOR,
     )
     UNANSWERED = (
-        "the operator has reported nothing about the pod",
-        "check the claim's deviceClassName and selectors; if they are right, wait a minute, and then "
-        "ask an administrator to run `sharing-affinity doctor`",
-        Actor.OWNER,
+        "the operator has not answered for this pod",
+        "if this lasts a minute, the operator may be down: run `sharing-affinity doctor`. If the operator "
+        "works, no device with sharing affinity matches the pod, and the scheduler's answer counts",
+        Actor.ADMINISTRATOR,
     )
     ALLOCATED = (
         "all claims of the pod are allocated, so kube-scheduler places it",

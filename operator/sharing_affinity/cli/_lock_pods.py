@@ -78,14 +78,14 @@ class LockPods:
     def _found(self) -> object:
         return self.reserved, self.unstarted, self.stuck, self._down
 
-    async def follow(self, changed: Callable[[], None]) -> None:
+    async def follow(self, changed: Callable[[], None], lease: str | None = None) -> None:
         """Read the pods again and again, until cancelled."""
         pause = _PAUSE
         while True:
             await asyncio.sleep(pause)
             before, began = self._found(), time.monotonic()
             try:
-                await self.read(await leadership.options(self._client))
+                await self.read(await leadership.options(self._client, lease))
             except (ApiError, NoAnswerError):
                 continue  # as the watches do
             pause = max(_PAUSE, (time.monotonic() - began) / _SHARE)

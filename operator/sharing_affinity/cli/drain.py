@@ -58,16 +58,17 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="expect allocations that were under way for this long after the cordon (default: 10s)",
     )
     _arguments.add_cluster(parser)
+    _arguments.add_lease(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 drained, 1 not finished, 2 bad input, 3 no access to the cluster."""
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli import _outage
     from sharing_affinity.runtime.drain import obstacles, procedure
 
     consent = obstacles.Consent(args.force, args.delete_emptydir_data)
     options = procedure.Options(consent, args.dry_run, args.grace_period, args.timeout or None, args.settle)
     # Like Ctrl-C, so that the output says that the cordon stays.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    _access.ask(args, lambda client: procedure.drain(client, args.name, args.driver, options))
+    _outage.ask(args, lambda client: procedure.drain(client, args.name, args.driver, options))
     return GOOD

@@ -57,6 +57,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _arguments.add_rule_fences(parser)
     _arguments.add_kubernetes_version(parser)
     _arguments.add_cluster(parser)
+    _arguments.add_lease(parser)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -76,10 +77,10 @@ def run(args: argparse.Namespace) -> int:
         stuck = stuck_holders.find(engine, simulation.now, simulation.shift)
         show(engine.lock_table(), [], args, unstarted, engine.reservations(simulation.now), stuck)
         return GOOD
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli import _outage
 
     with contextlib.suppress(KeyboardInterrupt):
-        _access.ask(args, lambda client: _from_cluster(client, args))
+        _outage.ask(args, lambda client: _from_cluster(client, args))
     return GOOD
 
 
@@ -92,7 +93,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     from sharing_affinity.inspection import leadership
     from sharing_affinity.runtime.kube import snapshot
 
-    options = await leadership.options(client)
+    options = await leadership.options(client, args.lease)
     version = args.kubernetes_version or options.kubernetes_version
     fences = args.rule_fences or options.rule_fences
     engine = Engine(replace(options, rule_fences=fences, kubernetes_version=version))
@@ -125,7 +126,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     show_changes()
     _access.warn(pods.unseen)
     if args.watch:
-        await asyncio.gather(follow_locks(), pods.follow(show_changes))
+        await asyncio.gather(follow_locks(), pods.follow(show_changes, args.lease))
 
 
 def show(

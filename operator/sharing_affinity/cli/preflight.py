@@ -70,6 +70,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     _arguments.add_output(parser)
     _arguments.add_cluster(parser)
+    _arguments.add_lease(parser)
 
 
 def _namespace(text: str) -> str:
@@ -86,12 +87,22 @@ def run(args: argparse.Namespace) -> int:
 
     checks = [_install(args)] if args.manifests or not args.filename else []
     checks += [_adoption(args)] if args.filename else []
-    findings = [finding for check in checks for finding in _access.ask(args, check)]
+    findings = _access.ask(args, lambda client: _check_all(client, checks, args.lease))
     if denied := ", ".join(dict.fromkeys(f.check for f in findings if isinstance(f, Denied))):
         check_results.show_partial(
             findings, args.output, f"your permissions do not allow these checks: {denied}"
         )
     return check_results.show(findings, args.output)
+
+
+async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[Finding]:
+    from sharing_affinity.cli import _outage
+    from sharing_affinity.inspection import leadership
+
+    findings = [finding for check in checks for finding in await check(client)]
+    if lease or await leadership.is_installed(client):  # before an install, no leader is expected
+        await _outage.warn(client, lease)
+    return findings
 
 
 def _install(args: argparse.Namespace) -> Check:
@@ -122,7 +133,7 @@ async def _options(client: Client, args: argparse.Namespace) -> Options:
 
     from sharing_affinity.inspection import leadership
 
-    options = await leadership.options(client)
+    options = await leadership.options(client, args.lease)
     if args.scheduler_names is None:
         return options
     return replace(options, scheduler_names=frozenset(filter(None, args.scheduler_names.split(","))))

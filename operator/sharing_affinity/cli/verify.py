@@ -41,16 +41,17 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     _arguments.add_output(parser)
     _arguments.add_cluster(parser)
+    _arguments.add_lease(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """0: the driver works; 1: a fault, or no result; 2: bad input; 3: no access to the cluster."""
     from sharing_affinity.checks.verify import samples, trial
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli import _outage
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.manifests import sources
 
     configs = samples.read(sources.files(args.filename, args.recursive), args.driver)
     options = {"device_class": args.device_class, "image": args.image, "yes": args.yes}
-    findings = _access.ask(args, lambda client: trial.check(client, args.driver, configs, **options))
+    findings = _outage.ask(args, lambda client: trial.check(client, args.driver, configs, **options))
     return check_results.show(findings, args.output, finished=findings[-1].check == trial.LAST_STEP)

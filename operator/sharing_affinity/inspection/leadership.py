@@ -35,10 +35,20 @@ async def find(client: Client, lease: str | None, *, quick: bool = False) -> Lea
         return None
 
 
-async def options(client: Client) -> Options:
+async def is_installed(client: Client) -> bool:
+    """Whether the cluster is known to have the operator's manifests."""
+    try:
+        return await snapshot.get(client, _BINDING) is not None
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return False
+
+
+async def options(client: Client, lease: str | None = None) -> Options:
     """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
     try:
-        raw = await snapshot.get(client, LEASES.item(*await locate(client, None)))
+        raw = None if lease == "" else await snapshot.get(client, LEASES.item(*await locate(client, lease)))
     except ApiError as error:
         if error.status != 403:
             raise

@@ -82,16 +82,17 @@ def _action(
     )
     action.add_argument("--pool", action="append", metavar="NAME", help="only this pool; repeatable")
     _arguments.add_cluster(action)
+    _arguments.add_lease(action)
     return action
 
 
 def run(args: argparse.Namespace) -> int:
     """0: done; 1: a device would take no new claims, or a pool was skipped; 2: bad input; 3: no access."""
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli import _outage
     from sharing_affinity.cli.extractors.actions import ACTIONS
     from sharing_affinity.extractors_file import FileError
 
     try:
-        return _access.ask(args, lambda client: ACTIONS[args.action](client, args))
+        return _outage.ask(args, lambda client: ACTIONS[args.action](client, args))
     except FileError as error:
         raise CommandError(str(error)) from error
