@@ -40,6 +40,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - description: When the operator last confirmed the status. After 2 minutes, the status is stale
+      jsonPath: .status.lastHeartbeatTime
+      name: Heartbeat
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -240,6 +244,12 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              lastHeartbeatTime:
+                description: |-
+                  When the operator last confirmed this status. It does so about once a minute. After 2 minutes, no
+                  operator works, and the status may be wrong.
+                format: date-time
+                type: string
               pools:
                 description: Number of pools that the driver has published.
                 format: int64
@@ -306,6 +316,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - description: When the operator last confirmed the status. After 2 minutes, the status is stale
+      jsonPath: .status.lastHeartbeatTime
+      name: Heartbeat
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -491,6 +505,12 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              lastHeartbeatTime:
+                description: |-
+                  When the operator last confirmed this status. It does so about once a minute. After 2 minutes, no
+                  operator works, and the status may be wrong.
+                format: date-time
+                type: string
               nodes:
                 description: Number of nodes that match the selector.
                 format: int64
@@ -584,6 +604,10 @@ spec:
       name: Node
       priority: 1
       type: string
+    - description: When the operator last changed the status. It writes only after a change
+      jsonPath: .metadata.managedFields[?(@.subresource=="status")].time
+      name: Updated
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -867,6 +891,10 @@ spec:
       name: Node
       priority: 1
       type: string
+    - description: When the operator last changed the status. It writes only after a change
+      jsonPath: .metadata.managedFields[?(@.manager=="sharing-affinity")].time
+      name: Updated
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date

@@ -345,6 +345,22 @@ rules:
   - get
   - list
 - apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - sharing-affinity-operator
+  resources:
+  - clusterrolebindings
+  verbs:
+  - get
+- apiGroups:
+  - coordination.k8s.io
+  resourceNames:
+  - sharing-affinity-operator
+  resources:
+  - leases
+  verbs:
+  - get
+- apiGroups:
   - ''
   resources:
   - pods/eviction
