@@ -42,7 +42,7 @@ def test_one_object_makes_pods_share_and_isolates_them_and_its_end_gives_the_dev
 
         printed = site.cluster.kubectl("get", "sharingaffinitydriver", site.driver)
         assert printed.split()[:5] == ["NAME", "POOLS", "DEVICES", "FENCED", "READY"]
-        assert printed.split()[7:12] == [site.driver, "1", "2", "True", "True"]
+        assert printed.splitlines()[1].split()[:5] == [site.driver, "1", "2", "True", "True"]
 
         stored = site.cluster.request("GET", f"{DRIVERS}/{site.driver}")
         assert not {"finalizers", "annotations"} & stored["metadata"].keys()

@@ -97,9 +97,11 @@ def test_kubectl_shows_the_numbers(control_plane):
         ready = {"type": "Ready", "status": "True", "reason": "Active", "message": ""}
         ready["lastTransitionTime"] = made["metadata"]["creationTimestamp"]
         status = {"nodes": 3, "waitingPods": 7, "askedNodes": 2, "conditions": [ready]}
+        status["lastHeartbeatTime"] = "2001-01-01T00:00:00Z"
         control_plane.request("PUT", f"{GROUPS}/columns/status", {**made, "status": status})
         head, row = map(str.split, control_plane.kubectl("get", "sang", "columns").splitlines())
     finally:
         control_plane.request("DELETE", f"{GROUPS}/columns")
-    assert head[1:-1] == ["NODES", "WAITING", "ASKED", "MAX", "READY", "REASON"]
-    assert row[1:-1] == ["3", "7", "2", "10", "True", "Active"]
+    assert head[1:-1] == ["NODES", "WAITING", "ASKED", "MAX", "READY", "REASON", "HEARTBEAT"]
+    assert row[1:-2] == ["3", "7", "2", "10", "True", "Active"]
+    assert row[-2].endswith("y")

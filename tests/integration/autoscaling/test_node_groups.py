@@ -90,6 +90,7 @@ def test_a_group_is_off_until_the_operator_may_create_pods(fleet):
         allow_placeholders(fleet.cluster)
     asks(fleet, 1)
     fleet.until("the group to work", lambda: fleet.condition("Ready") == ("True", "Active"))
+    assert "lastHeartbeatTime" in fleet.status()
 
 
 def test_scale_up_from_zero_asks_for_one_node_and_then_for_the_right_number(fleet):
