@@ -6,7 +6,7 @@
    node for a while, longer each time. After a failed binding condition the first pause is short, because the
    next attempt on the same device may succeed.
 
-:mod:`follow_ups` ends a cool-down early. A claim that gave way has a longer one (:mod:`giving_way`).
+:mod:`follow_ups` ends a cool-down early. :mod:`giving_way` extends that of a claim which gave way.
 """
 
 from __future__ import annotations
@@ -19,8 +19,6 @@ from sharing_affinity.engine.types import Options, PodKey
 
 BRIEF: Final = 1.0
 """Seconds of the first exclusion after a failed binding condition. Enough to move to another node."""
-LONGER: Final = 10
-"""The factor for the cool-down of a claim that gave way."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,8 +58,7 @@ class NodeBackoff:
 
     def give_way(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str) -> None:
         """As :meth:`clear`, for a claim that was deallocated for a pod of higher priority."""
-        until = now + LONGER * self._options.cool_down
-        self.cleared[claim_uid] = Cleared(node, until, pods, version, now)
+        self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods, version, gave_way_at=now)
 
     def pod_ended(self, claim_uid: str, pod_uid: str) -> None:
         """End the cool-down of a claim if no other pod can be on the way to its node."""

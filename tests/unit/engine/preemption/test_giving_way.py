@@ -218,6 +218,15 @@ def test_the_loser_changes_its_node_when_kube_scheduler_has_refused_it(new_proce
     assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["guards"])
 
 
+def test_a_standby_keeps_the_loser_on_its_node():
+    world = loser_beside_a_free_node()
+    world.fail_over()
+    world.now += 100
+    world.engine.resume_plans(world.now)
+    world.wait(10)
+    assert world.node_of("low0") == ""
+
+
 @pytest.mark.parametrize("why", ["cool-down", "nomination", "error"])
 def test_the_loser_stays_while_a_bind_may_follow(why):
     world = loser_beside_a_free_node()
@@ -228,7 +237,7 @@ def test_the_loser_stays_while_a_bind_may_follow(why):
     world.refuse_with("low0", UNALLOCATED)
     world.change(("default", "low0"), "status", nominatedNodeName="")
     world.wait(16)
-    assert world.node_of("low0") == "n2"
+    assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["guards"])
 
 
 def test_without_a_refusal_the_loser_moves_late_and_without_a_guard():
@@ -313,6 +322,16 @@ def test_the_unbound_victims_of_a_plan_give_way_and_are_not_evicted():
     world.end("one0")
     world.wait(4)
     assert world.node_of("urgent") == "n2"
+
+
+def test_nobody_is_evicted_for_a_loser_that_will_get_another_node():
+    world = Behind(*nodes("n1", devices=("eth1", "eth2")), mode="evict")
+    world.running("least", 1, "b", -5)
+    world.queue("low", 1)
+    world.show(*nodes("n2"))
+    assert world.start("urgent", "w", 100, **on("n1"))
+    world.wait(200)
+    assert (world.gave_way(), world.evicted) == (["low0"], [])
 
 
 def test_a_pod_for_which_others_were_evicted_keeps_its_device():

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable, Collection, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from typing import Final
@@ -51,6 +51,8 @@ DOUBLINGS: Final = 5
 """The pause after an attempt that has cost something in vain, and how often it doubles."""
 TRIES: Final = 3
 """Failed attempts after which plans no longer wait."""
+COOL_DOWNS: Final = 10
+"""The most cool-downs for which a claim waits for a refusal."""
 _WHY: Final = "a pod of higher priority needs the device"
 
 
@@ -118,7 +120,7 @@ class GivingWay(Feature):
                 state.pending.happened([hints.unlocked(device[0])])  # as good as clean for a higher priority
 
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
-        self._end_cool_downs(now)
+        self._follow_cool_downs(now)
         self._review(now)
         while self._order and not self._state.holders.unextracted and more():
             key = (place := heapq.heappop(self._order))[2]
@@ -260,19 +262,23 @@ class GivingWay(Feature):
         self._backoff.pop(before.key, None)
         self._later.pop(before.key, None)
 
-    def _end_cool_downs(self, now: float) -> None:
-        state = self._state
+    def _follow_cool_downs(self, now: float) -> None:
+        """A cool-down is extended bit by bit. So it is over `soon`, and no plan is made because of it."""
+        state, length = self._state, self._state.options.cool_down
         for uid, cleared in list(state.node_backoff.cleared.items()):
-            if cleared.gave_way_at is None or now < cleared.gave_way_at + state.options.cool_down:
-                continue
-            if (key := state.open_records.get(uid)) is None:
+            if (since := cleared.gave_way_at) is None or (key := state.open_records.get(uid)) is None:
                 continue
             pods = state.waiting_pods(state.claims[key])
-            if all(pod.refusal and pod.refusal.no_node and not pod.nominated_node for pod in pods):
+            were_refused = all(pod.refusal and pod.refusal.no_node and not pod.nominated_node for pod in pods)
+            if were_refused and now >= since + length:
                 del state.node_backoff.cleared[uid]
                 state.pending.happened([hints.claim(*key)])
+            else:
+                until = min(now + length, since + COOL_DOWNS * length)
+                state.node_backoff.cleared[uid] = replace(cleared, until=until)
 
     def new_leader(self, now: float) -> None:
+        self._follow_cool_downs(now)
         for precedence in list(self.by_pod.values()):
             self._end(precedence)
 
