@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from sharing_affinity.api.marks import guard_for
 from sharing_affinity.api.names import DELETE_PROTECTION_FINALIZER, RECORD_ANNOTATION
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.record import encode
@@ -39,7 +40,7 @@ class Player:
 
     def play(self, events: list[tuple[str, Json]], figure: str) -> list[Placed]:
         """Apply the events, and decide. With a ``figure``, the instructions are counted."""
-        lines = [self._line(*event) for event in events]
+        lines = [self._line(*event) for event in events if event[1]["kind"] in self._known]
         if figure:
             self._marks.begin()
         for kind, line in lines:
@@ -71,17 +72,15 @@ class Player:
 
 
 def echoes(placed: Placed, latest: dict[str, Json]) -> Iterator[tuple[str, Json]]:
-    """Make the events that follow a decision: two writes of the operator, and two of kube-scheduler."""
+    """Make the events that follow a decision: two writes of the operator, and those of kube-scheduler."""
     (write,) = placed.writes
     claim, pod = latest[write.name], latest[placed.pod[1]]
     record = {RECORD_ANNOTATION: encode(write.record.with_attempt(write.name))}
     metadata = claim["metadata"] | {"finalizers": [DELETE_PROTECTION_FINALIZER]}
     claim = claim | {"metadata": metadata | {"annotations": metadata["annotations"] | record}}
     yield "MODIFIED", claim
-    yield (
-        "MODIFIED",
-        claim | {"status": {"allocation": write.allocation, "reservedFor": [write.reserved_for]}},
-    )
+    for consumer in (*([guard_for(write.reserved_for)] if write.guarded else ()), write.reserved_for):
+        yield "MODIFIED", claim | {"status": {"allocation": write.allocation, "reservedFor": [consumer]}}
     yield "MODIFIED", pod | {"status": pod["status"] | {"nominatedNodeName": placed.node}}
     since = format_time(NOW)
     status = {"conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": since}]}

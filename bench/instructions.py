@@ -1,7 +1,7 @@
 """Instructions for a pod with a claim, and for an event of another pod, counted by callgrind.
 
     python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--single] [--replicas 10]
-                                 [--python PYTHON] [--keep FOLDER]
+                                 [--priorities] [--python PYTHON] [--keep FOLDER]
 
 The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
 the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
@@ -11,6 +11,8 @@ Any other pod has eight events, from its creation to its deletion. All pods have
 six workloads of each sort that the operator has not seen before.
 
 Targets, with `--other` at version 0.2.0: 0.7 for a pod, and 0.4 for an event. Exit code 1 when one is missed.
+
+With `--priorities`, the cluster has a PriorityClass. So each claim gets a guard, and has one more event.
 
 With `--bounds`, the driver has accepted values and this lock limit. It is compared with the same events
 without bounds, in this checkout or the other. The target is 1.1, also for the decisions alone.
@@ -31,6 +33,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from harness import objects, real_pods
+from harness.lagging import priority_class
 
 from bench.engine import VALUES, claim, device_slice, node_name
 from bench.operator import checkout
@@ -59,6 +62,7 @@ def main(argv: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m bench instructions", description=__doc__)
     parser.add_argument("--other", type=checkout, metavar="FOLDER", help="compare with this checkout")
     parser.add_argument("--bounds", type=int, metavar="LIMIT", help="compare with and without bounds")
+    parser.add_argument("--priorities", action="store_true", help="give the cluster a PriorityClass")
     parser.add_argument("--single", action="store_true", help="use pods that do not spread")
     parser.add_argument("--replicas", type=int, default=10, choices=range(1, 101), metavar="1..100")
     parser.add_argument("--python", default=sys.executable, help="run both checkouts with this Python")
@@ -84,11 +88,15 @@ def main(argv: Sequence[str]) -> int:
     return report(ours, theirs, TARGETS if args.bounds is None else WITH_BOUNDS)
 
 
-def script(replicas: int, limit: int | None, single: bool) -> Json:
+def script(replicas: int, limit: int | None, single: bool, priorities: bool) -> Json:
     """List the events. The first steps are not counted: they compile CEL, and warm up the interpreter."""
     counted = range(1, 1 + WORKLOADS)
     return {
-        "warm": [list(cluster(limit)), arrivals(0, 10, single), lives(100, 10)],
+        "warm": [
+            [*cluster(limit), *[("ADDED", priority_class())] * priorities],
+            arrivals(0, 10, single),
+            lives(100, 10),
+        ],
         "pod with a claim": [arrivals(workload, replicas, single) for workload in counted],
         "event of another pod": [lives(100 + workload, replicas) for workload in counted],
     }
@@ -134,7 +142,9 @@ def lives(workload: int, replicas: int) -> list[tuple[str, Json]]:
 
 def count(code: Path, name: str, folder: Path, args: argparse.Namespace, limit: int | None) -> Count:
     """Play the script with the code of one checkout."""
-    (folder / "script.json").write_text(json.dumps(script(args.replicas, limit, args.single)))
+    (folder / "script.json").write_text(
+        json.dumps(script(args.replicas, limit, args.single, args.priorities))
+    )
     tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
     player = [args.python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
     done = subprocess.run(
