@@ -84,6 +84,18 @@ def test_a_scheduler_that_starts_late_binds_the_important_pod(stage, operate, tm
             stage.until_bound(*low)
 
 
+def test_a_pod_that_no_scheduler_has_tried_keeps_its_phase(stage, operate):
+    node(stage, "n1")
+    with operate():
+        stage.hold("a", "first")
+        stage.claim("named", "w")
+        stage.pod("named", schedulerName=PICKY)
+        eventually("the condition", lambda: stage.condition_of("named"))
+        stage.delete_pod("first")
+        eventually("its removal", lambda: not stage.condition_of("named"))
+    assert stage.get_pod("named")["status"]["phase"] == "Pending"
+
+
 @contextmanager
 def hanging_bind(stage, folder):
     """kube-scheduler has chosen n1 for `low`, but the nomination hangs. Other pods overtake it."""

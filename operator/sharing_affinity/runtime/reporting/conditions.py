@@ -8,7 +8,8 @@ reason keeps changing, it is written every ten seconds. All conditions share the
 and views.
 
 Conditions are written by server-side apply with their own field manager, so that other conditions stay as
-they are. To remove one, nothing is applied.
+they are. A patch removes one: an empty apply would also remove the phase, if nobody else has written the
+status.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from sharing_affinity.api.keys import cut
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.engine import PodKey
-from sharing_affinity.runtime.kube.client import APPLY, Client
+from sharing_affinity.runtime.kube.client import APPLY, STRATEGIC_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import PODS
 from sharing_affinity.runtime.process.pacing import Pacer
@@ -161,30 +162,28 @@ class PodConditions:
             return
         wanted = known.wanted
         since = known.since if known.stored is not None and known.since else self._now()
-        conditions = []
+        condition = {"type": CLAIMS_ALLOCATED, "$patch": "delete"}
         if wanted is not None:
-            conditions.append(
-                {
-                    "type": CLAIMS_ALLOCATED,
-                    "status": "False",
-                    "reason": wanted[0],
-                    "message": wanted[1],
-                    "lastTransitionTime": since,
-                }
-            )
+            condition = {
+                "type": CLAIMS_ALLOCATED,
+                "status": "False",
+                "reason": wanted[0],
+                "message": wanted[1],
+                "lastTransitionTime": since,
+            }
         known.due = self._clock() + self._repeat
         try:
             await self._client.request(
                 "PATCH",
                 PODS.item(*pod, "status"),
-                params={"fieldManager": FIELD_MANAGER, "force": "true"},
-                content_type=APPLY,
+                params={"fieldManager": FIELD_MANAGER, **({"force": "true"} if wanted else {})},
+                content_type=APPLY if wanted else STRATEGIC_PATCH,
                 body={
                     "apiVersion": PODS.group_version,
                     "kind": PODS.kind,
                     # With the uid, so that a new pod of the same name does not get the condition.
                     "metadata": {"namespace": pod[0], "name": pod[1], "uid": known.uid},
-                    "status": {"conditions": conditions},
+                    "status": {"conditions": [condition]},
                 },
             )
         except ApiError as error:
