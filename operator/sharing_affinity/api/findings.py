@@ -494,6 +494,11 @@ class Cause(Enum):
     )
     CANNOT_JUDGE = ("{problem}", "correct the claim or its DeviceClass", Actor.OWNER)
     REQUEST_POLICY = ("device {problem}", "ask for an amount that the device's policy allows", Actor.OWNER)
+    GAVE_WAY = (
+        "node(s) were closed to the pod, because it has just given its devices to a more important pod",
+        "wait until kube-scheduler has tried the pod again, and at least half a minute",
+        Actor.NOBODY,
+    )
     LOCK_LIMIT = (
         "the pod would exceed its namespace's lock limit for driver {driver} (limit {limit}, in use {held})",
         "use the values of a locked device that has room, free devices that the namespace uses, or ask an "
@@ -690,7 +695,7 @@ class Cause(Enum):
     )
     COOL_DOWN = (
         "node(s) other than the one from which a claim was just deallocated",
-        "wait half a minute, or longer if kube-scheduler is behind",
+        "wait a few seconds",
         Actor.NOBODY,
     )
     SHARED_ELSEWHERE = (

@@ -13,6 +13,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.features.preemption.outcome import is_served_soon
 from sharing_affinity.engine.features.preemption.planner import NODES, Option, Planner
 from sharing_affinity.engine.features.preemption.plans import Plan
 from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
@@ -72,6 +73,9 @@ class _AnyMoves(Repacker):
 def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     """Say which setting would help a pod, or what keeps it from closing a device or from evicting."""
     state, pod, plans = attempt.state, attempt.pod, admission.plans
+    cools_down = any(claim.meta.uid in state.node_backoff.cleared for claim in attempt.pod_claims.ours)
+    if cools_down and is_served_soon(admission.placer, state, pod, attempt.now):
+        return None
     may_close, repacker = admission.may_close(attempt), Repacker(plans, admission.placer, attempt.now)
     if (own := plans.by_pod.get(pod.key)) is not None and own.content.replicas:
         return None

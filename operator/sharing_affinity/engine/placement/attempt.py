@@ -107,7 +107,7 @@ class Attempt(NodeFit):
             cleared = state.node_backoff.cleared.get(claim.meta.uid)
             if cleared is not None and self.now < cleared.until and cleared.node != node.name:
                 self.retry.append(cleared.until)
-                return Cause.COOL_DOWN()
+                return Cause.COOL_DOWN() if cleared.gave_way_at is None else Cause.GAVE_WAY()
             if state.tied_to(claim, pod.key) not in ("", node.name):
                 return Cause.SHARED_ELSEWHERE()
         exclusion = state.node_backoff.of(pod).get(node.name)

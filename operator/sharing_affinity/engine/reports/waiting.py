@@ -48,7 +48,7 @@ _OF_ACTOR: Final = {
 }
 _TRANSIENT: Final = (
     Cause.TAINTED_LATELY, Cause.COOL_DOWN, Cause.REFUSED_BEFORE, Cause.EARLIER_BINDS, Cause.FOREIGN_CLAIM,
-    Cause.UNSETTLED, Cause.ROOM_KEPT,
+    Cause.UNSETTLED, Cause.ROOM_KEPT, Cause.GAVE_WAY,
 )  # fmt: skip
 _REPELLED: Final = (Cause.POD_ANTI_AFFINITY, Cause.EXISTING_ANTI_AFFINITY, Cause.SPREAD)
 """The pod's own rules, which a further node satisfies."""
@@ -66,7 +66,7 @@ _CLOSEST_FIRST: Final = (
     Cause.GATE_OFF, Cause.TOO_LARGE, Cause.REQUEST_POLICY, Cause.WITHDRAWN_DEVICE, Cause.TOO_FEW,
     Cause.IMPOSSIBLE_CONSTRAINT, Cause.ORDINARY_CLAIMS,
     # Only other pods keep it off the node.
-    *_CROWDED, Cause.REFUSED_BEFORE, Cause.COOL_DOWN,
+    *_CROWDED, Cause.REFUSED_BEFORE, Cause.COOL_DOWN, Cause.GAVE_WAY,
 )  # fmt: skip
 _VAGUE: Final = (
     Cause.CLOSED, Cause.NOTHING_TO_JOIN, Cause.NEVER_ENOUGH, Cause.NO_MATCH, Cause.NODE_AFFINITY,

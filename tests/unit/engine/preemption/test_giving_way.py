@@ -218,6 +218,14 @@ def test_the_loser_changes_its_node_when_kube_scheduler_has_refused_it(new_proce
     assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["guards"])
 
 
+def test_the_loser_is_told_why_it_cannot_have_the_free_device():
+    world = loser_beside_a_free_node()
+    answer = world.engine.explain(("default", "low0"), world.now)
+    assert "has just given its devices" in answer.message
+    assert "Wait until kube-scheduler has tried the pod again" in answer.message
+    assert answer.advice is None
+
+
 def test_a_standby_keeps_the_loser_on_its_node():
     world = loser_beside_a_free_node()
     world.fail_over()
