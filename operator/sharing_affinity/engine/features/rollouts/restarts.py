@@ -2,7 +2,7 @@
 
 1. A share is reserved from when its pod begins to end, while the controller wants further pods. A controller
    that cannot be read is taken to want them. The victims of a plan reserve nothing, and neither do stuck
-   pods. No device of a node that is down is reserved.
+   pods. A device of a node that is down is reserved only under a lock limit, of which it keeps a part.
 2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
 3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
    none may lock it against one of higher priority.
@@ -154,7 +154,7 @@ class Restarts:
         if pod is None or not (pod.claims and pod.node_name):
             return
         if _ends(pod):
-            if not (before and _ends(before)) and not is_stuck(self._state, pod, now):
+            if not (before and _ends(before)) and not self._is_given_up(pod, now):
                 overdue = min(parse_time(pod.meta.deletion_time) or now, now + pod.grace)
                 self._leave(pod, self._state.claims_of(pod), overdue, now)
         elif self.by_workload and (workload := service_of(pod)) in self.by_workload:
@@ -183,7 +183,7 @@ class Restarts:
             held = state.ledger.holds_of(claim.meta.uid)
             for device in dict.fromkeys(device for device, _ in held):
                 if (pool := state.pools.get(device[:2])) is not None and pool.affinity:
-                    if device[2] in state.cut_off(pool.id):
+                    if self._is_lost(device, workload):
                         continue
                     kept = self._reserve(pod, workload, device, now)
                     if claim.meta.uid not in kept.left:
@@ -246,9 +246,22 @@ class Restarts:
         state = self._state
         for workload, progress in self._progress.items():
             for pod in state.workload_objects.pods_of(workload) if progress.awaited else ():
-                if pod.meta.uid in progress.awaited and is_stuck(state, pod, now):
+                if pod.meta.uid in progress.awaited and self._is_given_up(pod, now):
                     progress.note(pod.meta.uid, now, now)
-        self._release([k for k in self._all() if k.devices[0][2] in state.cut_off(k.devices[0][:2])])
+        self._release([k for k in self._all() if self._is_lost(k.devices[0], k.owner)])
+
+    def _is_given_up(self, pod: Pod, now: float) -> bool:
+        """On a down node, the end of the grace period frees a part of a lock limit. That is progress."""
+        state, namespace = self._state, pod.meta.namespace
+        if pod.node_name in state.down_nodes and any(
+            self._table.is_limited(d, namespace) for d in state.lock_limits
+        ):
+            return False
+        return is_stuck(state, pod, now)
+
+    def _is_lost(self, device: DeviceId, owner: Ref) -> bool:
+        is_cut_off = device[2] in self._state.cut_off(device[:2])
+        return is_cut_off and not self._table.is_limited(device[0], owner.namespace)
 
     def _trim(self, now: float) -> None:
         """Keep the most important and newest clean devices that the lock limits allow, usable ones first."""
