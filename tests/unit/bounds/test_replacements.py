@@ -158,6 +158,23 @@ def test_the_replacement_goes_before_an_older_pod_that_waits_at_the_limit():
     assert (world.devices("waiter"), world.devices("web-2")) == ([], ["eth0"])
 
 
+@pytest.mark.parametrize("new_process", [False, True])
+def test_the_freed_part_stays_with_a_replacement_for_as_long_as_it_waits(new_process):
+    world = serving()
+    assert not world.start("waiter", "b")
+    world.lose("n0")
+    for name in ("web-0", "web-1"):
+        world.terminate(name, 0)
+    assert not world.replica("web-2", "a", node="still-booting")
+    if new_process:
+        world.fail_over()
+    world.wait(120)
+    assert not world.devices("waiter")
+    world.end("web-2")
+    world.wait(12)
+    assert world.devices("waiter")
+
+
 def test_the_limit_is_free_for_any_pod_if_no_replacement_comes():
     world = serving()
     assert not world.start("waiter", "b")

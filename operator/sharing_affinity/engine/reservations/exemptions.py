@@ -28,6 +28,7 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.types import PodKey, PoolId
+from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.locks import DeviceId, Ledger
 from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT, is_repelled
 from sharing_affinity.pools import Pool
@@ -64,9 +65,10 @@ class Exemptions:
         pods: Mapping[PodKey, Pod],
         pods_of_claim: Mapping[_ClaimKey, Collection[PodKey]],
         ledger: Ledger,
+        objects: WorkloadObjects,
     ) -> None:
         self._nodes, self._pools, self._claims, self._pods = nodes, pools, claims, pods
-        self._pods_of_claim, self._ledger = pods_of_claim, ledger
+        self._pods_of_claim, self._ledger, self._objects = pods_of_claim, ledger, objects
         self.drivers: frozenset[str] = frozenset()
         self._cordoned: dict[PoolId, frozenset[str]] = {}
         self._of_claim: dict[_ClaimKey, dict[DeviceId, Exemption]] = {}
@@ -93,6 +95,11 @@ class Exemptions:
                 since = max((one.since for one in found), default=-inf)
                 workloads = frozenset[Ref]().union(*(one.workloads for one in found))
                 yield device, Exemption(since, workloads, any(one.awaits_eviction for one in found))
+
+    def awaits_replacement(self, exemption: Exemption) -> bool:
+        """Check whether a replacement is still to come, or has no node yet."""
+        pods = (pod for workload in exemption.workloads for pod in self._objects.pods_of(workload))
+        return exemption.awaits_eviction or any(map(_is_unbound, pods))
 
     def is_out_of_service(self, device: DeviceId) -> bool:
         """Check whether a device is cordoned or gone, or its node is out of service."""
@@ -124,7 +131,10 @@ class Exemptions:
 
     def pod_changed(self, before: Pod | None, pod: Pod | None) -> Hints:
         versions = filter(None, (before, pod))
-        return self.claims_changed({(one.key[0], entry.claim) for one in versions for entry in one.claims})
+        found = self.claims_changed({(one.key[0], entry.claim) for one in versions for entry in one.claims})
+        if before is not None and _is_unbound(before) and not (pod is not None and _is_unbound(pod)):
+            found |= frozenset(map(hints.left, self._by_namespace.get(before.meta.namespace, ())))
+        return found
 
     def claims_changed(self, keys: Iterable[_ClaimKey]) -> Hints:
         changed: set[DeviceId] = set()
@@ -211,6 +221,10 @@ class Exemptions:
             return inf
         nodes.append(name)
         return _counts_until(None, self._nodes.get(name), allocation)
+
+
+def _is_unbound(pod: Pod) -> bool:
+    return bool(pod.claims) and not (pod.node_name or pod.meta.deleting)
 
 
 def _counts_until(pod: Pod | None, node: Node | None, allocation: Allocation) -> float:

@@ -8,7 +8,7 @@
 4. Nothing is reserved against a pod that has its node. Its claims only get their allocation back.
 5. The part of the lock limit that a cordon or a lost node frees (:mod:`exemptions`) is for the *displaced*
    workloads first. For them, no reserved device counts that is out of service. For other pods, an exempt
-   device counts until its pods are deleted, and then as long as it is reserved.
+   device counts until its pods are replaced, and as long as it is reserved.
 """
 
 from __future__ import annotations
@@ -179,7 +179,8 @@ class View:
         """List the exempt devices that count against the pod, because other pods have yet to leave them."""
         if self.pod.meta.namespace not in self.table.exemptions or self.pod.node_name:
             return []
-        found = [device for device, one in self._exempt(driver).items() if one.awaits_eviction]
+        is_awaited = self.table.exemptions.awaits_replacement
+        found = [device for device, one in self._exempt(driver).items() if is_awaited(one)]
         return [] if found and self._is_displaced(driver) else found
 
     def _exempt(self, driver: str) -> dict[DeviceId, Exemption]:

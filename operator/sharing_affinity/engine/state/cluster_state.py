@@ -119,8 +119,15 @@ class ClusterState:
         self._nodes.followers.append(self.fill.node_changed)
         self.usage.followers.append(self.fill.pod_counted)
 
+        self.workload_objects = objects.WorkloadObjects(self.pods)
         self.exemptions = Exemptions(
-            self.nodes, self.pools, self.claims, self.pods, self.pods_of_claim, self.ledger
+            self.nodes,
+            self.pools,
+            self.claims,
+            self.pods,
+            self.pods_of_claim,
+            self.ledger,
+            self.workload_objects,
         )
         self._nodes.followers.append(self.exemptions.node_changed)
         self._pools = PoolTracker(
@@ -157,7 +164,6 @@ class ClusterState:
         self.surroundings = SurroundingsTracker(self._nodes, self.usage)
         census = self.surroundings.census
         census.version = options.kubernetes_version
-        self.workload_objects = objects.WorkloadObjects(self.pods)
         self.workloads = partial(
             Workloads, self.workload_objects, self.claims, self.classes, census.namespaces
         )
