@@ -376,13 +376,12 @@ class Engine:
 
     def releases(self, now: float) -> tuple[Release, ...]:
         """The next steps to free unused allocations. Call this after changes, and regularly."""
-        urgent = {release.uid: release for release in self._giving_way.releases(now)}
         others = self._releases.due(now, lambda pod: self.decide(pod, now, lambda: ""))
-        return (*urgent.values(), *(release for release in others if release.uid not in urgent))
+        return (*self.urgent_releases(now), *others)
 
-    def expects_releases(self) -> bool:
-        """Whether a pod waits for :meth:`releases`, so that it should be called soon."""
-        return bool(self._giving_way.by_pod)
+    def urgent_releases(self, now: float) -> tuple[Release, ...]:
+        """Those of :meth:`releases` that a more important pod waits for. This is quick."""
+        return tuple(self._giving_way.releases(now))
 
     def follow_ups(self, now: float) -> tuple[FollowUp, ...]:
         """The steps that are due to bring placed pods to their nodes."""

@@ -77,8 +77,7 @@ BURST_RELEASES: Final = 5.0
 RELEASES_SHARE: Final = 0.1
 """Maximum share of the time for these searches. Among a thousand idle allocations, one takes long."""
 FOLLOW_UPS: Final = 0.1
-"""Seconds between two searches for follow-ups, and for releases that a pod waits for. They get the same
-share of the time as other releases."""
+"""Seconds between two searches for follow-ups. They get the same share of the time as releases."""
 
 log = structlog.get_logger("controller")
 
@@ -429,14 +428,14 @@ class Controller:
             result.decided = engine.work(
                 now, self._new_uuid, _Stopwatch(self._clock, until, result.durations)
             )
-            between = FOLLOW_UPS if engine.expects_releases() else orders.between_releases
-            if now >= self._releases.due(RELEASES_SHARE, between):
+            if now >= self._releases.due(RELEASES_SHARE, orders.between_releases):
                 result.releases = self._releases.spend(now, engine.releases)
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
         if orders.report:
             self._report(result, orders.shown, now if decides else None)
         if decides:
+            result.releases += engine.urgent_releases(now)
             result.remaining = engine.extract(0)
         self._delays.follow(engine, result.decided, deciding=orders.decide)
         is_due = orders.decide and engine.next_at() <= now

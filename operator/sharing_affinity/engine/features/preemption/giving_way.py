@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable, Collection, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from math import inf
 from typing import Final
@@ -46,6 +46,8 @@ from sharing_affinity.locks import DeviceId
 
 DEADLINE: Final = 30.0
 """Seconds for which devices stay closed if the allocations cannot be cleared."""
+REPEAT: Final = 1.0
+"""Seconds until a release is ordered again."""
 FIRST_PAUSE: Final = 1.0
 DOUBLINGS: Final = 5
 """The pause after an attempt that has cost something in vain, and how often it doubles."""
@@ -66,6 +68,8 @@ class Precedence(Reservation):
     """The devices of each claim, by UID."""
     deadline: float
     is_free: bool = False
+    ordered: dict[str, float] = field(default_factory=dict)
+    """When the release of each claim was last ordered."""
 
     def __post_init__(self) -> None:
         self.owner, self.priority = Ref("Pod", *self.waiter.key), self.waiter.priority
@@ -201,15 +205,21 @@ class GivingWay(Feature):
         state.withdrawn += filter(state.assumed.__contains__, held)
 
     def releases(self, now: float) -> list[Release]:
-        """List the allocations to clear."""
+        """List the allocations to clear. An order is repeated until the watch shows its effect."""
+        if not self.by_pod:
+            return []
         self._review(now)
-        state, found = self._state, {}
-        for claim in (claim for one in self.by_pod.values() for claim in self._remaining(one)):
-            if (allocation := claim.allocation) is not None:
-                meta, pods = claim.meta, {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
+        state, found = self._state, []
+        for ordered, claim in (
+            (one.ordered, c) for one in self.by_pod.values() for c in self._remaining(one)
+        ):
+            meta, allocation = claim.meta, claim.allocation
+            if allocation is not None and now >= ordered.get(meta.uid, -inf) + REPEAT:
+                ordered[meta.uid] = now
                 identity = (*meta.key, meta.uid, meta.resource_version)
-                found[meta.uid] = Release(*identity, _WHY, pods, node=allocation.node or "")
-        return list(found.values())
+                pods = {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
+                found.append(Release(*identity, _WHY, pods, node=allocation.node or ""))
+        return found
 
     def _remaining(self, precedence: Precedence) -> list[Claim]:
         """List the claims that have not given way yet. One that has may hold other devices by now."""

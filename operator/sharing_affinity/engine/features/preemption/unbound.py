@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Container, Iterable
 from itertools import chain
 from typing import NamedTuple
@@ -53,14 +54,17 @@ def yielding(state: ClusterState, claims: Iterable[Claim], waiter: Pod) -> list[
 
 
 def by_node(attempt: Attempt) -> dict[str, list[Claim]]:
-    """Find the claims that give way on each node that a pod can use. The least important come first."""
-    state = attempt.state
-    keys = dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values())))
-    holders = yielding(state, filter(None, map(state.claims.get, keys)), attempt.pod)
+    """Find the claims that may give way on each node that a pod can use, the node with the least important
+    first. There can be thousands, so this looks at one pod of each, and leaves the rest to `room_on`."""
+    state, priority, lower = attempt.state, attempt.pod.priority, []
+    for key in dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values()))):
+        users = state.pods_of_claim.get(key)
+        if users and (pod := state.pods[min(users)]).priority < priority:
+            lower.append((rank(pod), key))
     found: dict[str | None, list[Claim]] = {}
-    for holder in sorted(holders, key=_importance, reverse=True):
-        if (allocation := state.allocation_of(holder.claim)) is not None:
-            found.setdefault(allocation.node, []).append(holder.claim)
+    for _, key in sorted(lower, reverse=True):
+        if (allocation := state.allocation_of(claim := state.claims[key])) is not None:
+            found.setdefault(allocation.node, []).append(claim)
     if not found:
         return {}
     choice, remote = choose(state, attempt.reader, attempt.pod_claims), found.pop(None, [])
@@ -79,20 +83,29 @@ def room_on(attempt: Attempt, node: Node, claims: Iterable[Claim], taken: Contai
     holders = yielding(attempt.state, (one for one in claims if one.meta.uid not in taken), attempt.pod)
     for holder in sorted(holders, key=_importance):
         units.setdefault(frozenset(pod.meta.uid for pod in holder.pods), []).append(holder)
-
-    def play(gone: Iterable[frozenset[str]]) -> Outcome | None:
-        return without(attempt, node, chain.from_iterable(units[one] for one in gone))
-
-    leaving = list(units)
-    if not leaving or (outcome := play(leaving)) is None:
+    if not units or (best := without(attempt, node, holders)) is None:
         return None
-    for unit in units:
-        fewer = [one for one in leaving if one != unit]
-        if (smaller := play(fewer)) is not None and smaller.costs_no_more(outcome):
+
+    def play(gone: Iterable[list[Holder]]) -> Outcome | None:
+        found = without(attempt, node, chain(*gone))
+        return found if found is not None and found.costs_no_more(best) else None
+
+    # Two shortcuts come first, because a node can have a hundred holders.
+    every = list(units.values())
+    leaving = every[bisect_left(range(1, len(every)), True, key=lambda first: not play(every[first:])) :]
+    outcome = play(leaving) or best
+    near = [unit for unit in leaving if _devices(attempt.state, unit) & devices_of(outcome.solution)]
+    if smaller := play(near):
+        leaving, outcome = near, smaller
+    for unit in leaving:
+        if smaller := play(fewer := [one for one in leaving if one is not unit]):
             leaving, outcome = fewer, smaller
-    holders = [holder for one in leaving for holder in units[one]]
-    held = (attempt.state.ledger.devices_of(holder.claim.meta.uid) for holder in holders)
-    return Room(node.name, tuple(holders), tuple(sorted(devices_of(outcome.solution).union(*held))))
+    gone = tuple(chain(*leaving))
+    return Room(node.name, gone, tuple(sorted(_devices(attempt.state, gone) | devices_of(outcome.solution))))
+
+
+def _devices(state: ClusterState, holders: Iterable[Holder]) -> set[DeviceId]:
+    return {device for holder in holders for device in state.ledger.devices_of(holder.claim.meta.uid)}
 
 
 def _importance(holder: Holder) -> tuple[int, str, tuple[str, str]]:
