@@ -11,10 +11,14 @@ from harness.real_controllers.bounds.judge import refusals
 from harness.real_controllers.lanes import side_by_side
 from harness.real_controllers.moves import first_moves, moves_of, repacking
 from harness.real_controllers.operator import QUICK, Operator
-from harness.real_controllers.player import namespace_of
 from harness.real_controllers.record import node_of, runs
+from harness.real_controllers.sick import judge as sick_judge
+from harness.real_controllers.sick import steps as sick_steps
+from harness.real_controllers.sick.operators import Operators
+from harness.real_controllers.sick.player import SickPlayer
+from harness.real_controllers.steps import SICK, namespace_of
 from harness.real_controllers.timeline import timeline
-from harness.real_controllers.together.judge import breaches
+from harness.real_controllers.together import judge
 from harness.real_controllers.together.player import TogetherPlayer
 from harness.real_controllers.together.steps import draw
 
@@ -29,12 +33,14 @@ class Outcome:
     inputs: Counter = field(default_factory=Counter)
     excuses: Counter = field(default_factory=Counter)
     bounds: Counter = field(default_factory=Counter)
+    recoveries: Counter = field(default_factory=Counter)
     faults: list = field(default_factory=list)
 
     def __str__(self):
         lines = [
             f"inputs: {dict(self.inputs.most_common())}",
             f"histories that met a bound: {dict(self.bounds)}",
+            f"histories with a recovery: {dict(self.recoveries)}",
         ]
         lines += [f"{self.evictions} evictions by priority"]
         lines += [f"{self.moves} moves, {self.served} waiters served, {self.excuses.total()} excuses"]
@@ -45,18 +51,26 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
     """Print each history that fails, or with ``verbose`` each one. Returns the `Outcome`.
 
     An operator has one set of flags. So the histories are grouped by their flags, and the groups take turns.
+    Sick histories have groups of their own, because their operator serves their schedulers.
     """
     outcome = Outcome()
     placeholders.allow(cluster)
     by_flags = defaultdict(list)
-    for history in map(draw, seeds):
-        by_flags[history.features.flags].append(history)
-    for flags, histories in by_flags.items():
-        with Operator(kubeconfig, (*QUICK, *flags)) as operator:
+    for seed in seeds:
+        history = sick_steps.draw(seed) if seed >= SICK else draw(seed)
+        by_flags[history.features.flags, seed >= SICK].append(history)
+    for (flags, is_sick), histories in by_flags.items():
+        if is_sick:
+            names = [namespace_of(history.seed) for history in histories]
+            operator = Operators(cluster, kubeconfig, (*QUICK, *flags), names)
+        else:
+            operator = Operator(kubeconfig, (*QUICK, *flags))
+        with operator:
+            player = SickPlayer if is_sick else TogetherPlayer
             report = partial(_report, outcome, verbose, operator.faults)
             # Only 8 plans repack at a time, so the lanes begin apart.
             lanes = {"at_once": min(at_once, len(histories)), "apart": 3}
-            asyncio.run(side_by_side(cluster, operator, histories, TogetherPlayer, report, **lanes))
+            asyncio.run(side_by_side(cluster, operator, histories, player, report, **lanes))
         outcome.faults += operator.faults
     return outcome
 
@@ -68,7 +82,8 @@ def _report(outcome, verbose, operator_faults, history, record):
     outcome.served += sum(_has_served(record, move.plan) for move in first_moves(moves))
     outcome.inputs.update(one.action for one in record.inputs)
     outcome.bounds.update(refusals(record))
-    for promise, breach in breaches(record):
+    outcome.recoveries.update(sick_judge.recoveries(record))
+    for promise, breach in _breaches(history, record):
         line = f"seed {history.seed}: {promise}: {breach.text}"
         if breach.excuse:
             outcome.excuses[f"{promise}: {breach.excuse.name}"] += 1
@@ -83,6 +98,13 @@ def _report(outcome, verbose, operator_faults, history, record):
         for step in history.steps:
             print(f"  {'in a move' if step.in_move else f'after {step.pause} beats'}: {step}")
         print("beat version", *timeline(record), f"=== end of seed {history.seed}", sep="\n")
+
+
+def _breaches(history, record):
+    if history.seed >= SICK:
+        return sick_judge.breaches(record)
+    safety = sick_judge.bound_pods_have_their_allocations
+    return judge.breaches(record) + [(safety.__name__, one) for one in safety(record)]
 
 
 def _has_served(record, plan):

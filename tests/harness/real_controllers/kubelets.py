@@ -1,4 +1,4 @@
-"""Kubelets whose pods take time to start and to end. Some pods never become ready."""
+"""Kubelets whose pods take time to start and to end. Some pods never become ready, and some hang."""
 
 import asyncio
 
@@ -11,11 +11,23 @@ from harness.week.kubelets import Kubelets
 class SlowKubelets(Kubelets):
     def __init__(self, client):
         super().__init__(client)
-        self._failing, self._slow = set(), {}
+        self._failing, self._slow, self._hanging = set(), {}, {}
 
     def slow_down(self, pod, seconds):
         """Let one pod take longer to end than the others of its workload."""
         self._slow[uid_of(pod)] = seconds
+
+    def hang(self, pod):
+        """Let a pod not end until `release`."""
+        self._hanging.setdefault(uid_of(pod), asyncio.Event())
+
+    def release(self, pod):
+        if hanging := self._hanging.pop(uid_of(pod), None):
+            hanging.set()
+
+    async def report(self, pod, node_answers):
+        """Report the readiness of a running pod whose node was lost, or has returned."""
+        await self._report(pod, "Running", ready=node_answers and not self._fails(pod))
 
     async def fail(self, pod):
         """Let the readiness probe of a pod fail from now on."""
@@ -30,12 +42,18 @@ class SlowKubelets(Kubelets):
         await asyncio.sleep(_seconds(pod, STARTS))
         while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
             await asyncio.sleep(1)
-        fails = image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
-        await self._report(pod, "Running", ready=not fails)
+        await self._there(node)
+        await self._report(pod, "Running", ready=not self._fails(pod))
+
+    def _fails(self, pod):
+        return image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
 
     async def _end(self, pod, node):
         if pod["status"]["phase"] != "Succeeded":
             await asyncio.sleep(self._slow.get(uid_of(pod)) or _seconds(pod, ENDS))
+            if hanging := self._hanging.get(uid_of(pod)):
+                await hanging.wait()
+            await self._there(node)
             await self.finish(pod)
         await super()._end(pod, node)
 

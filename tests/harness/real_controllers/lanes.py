@@ -6,8 +6,9 @@ from functools import partial
 from harness.background import in_background
 from harness.real_controllers.clock import Clock
 from harness.real_controllers.kubelets import SlowKubelets
-from harness.real_controllers.player import NEIGHBOUR, namespace_of
+from harness.real_controllers.player import NEIGHBOUR
 from harness.real_controllers.record import PLACEHOLDER, Record
+from harness.real_controllers.steps import namespace_of
 from harness.week.feed import follow
 from sharing_affinity.api.placeholders import GROUP_LABEL
 from sharing_affinity.runtime.kube.client import Client

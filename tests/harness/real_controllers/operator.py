@@ -54,13 +54,18 @@ class Operator:
     def _has_exited(self):
         return self._process.process.poll() is not None
 
+    def _spawn(self):
+        return Process(self._kubeconfig, *self._flags)
+
     def _start(self):
-        self._process = Process(self._kubeconfig, *self._flags)
+        self._process = self._spawn()
         eventually("the operator to allocate", lambda: self._process.said('"event": "allocating"'))
 
     def _end(self, kill):
-        process = self._process
-        if self._has_exited():
+        self._end_process(self._process, kill)
+
+    def _end_process(self, process, kill):
+        if process.process.poll() is not None:
             self.faults.append(
                 f"the operator exited with {process.process.returncode}: {process.log[-2000:]}"
             )

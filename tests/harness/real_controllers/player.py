@@ -28,7 +28,7 @@ from harness.real_controllers.record import (
     runs,
     uid_of,
 )
-from harness.real_controllers.steps import BROKEN, HOME, NODE_CPU, OTHERS, SMALL, VICTIM, WAITER
+from harness.real_controllers.steps import BROKEN, HOME, NODE_CPU, OTHERS, SMALL, VICTIM, WAITER, namespace_of
 from harness.week.feed import insist
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.evictions import eviction
@@ -40,10 +40,6 @@ PATIENCE = 400
 """Beats after the last step or move in which a pod may still start. They outlast all deadlines of a plan."""
 LINGER = 60
 """Beats that a step waits at most for its moment. No promise depends on that."""
-
-
-def namespace_of(seed):
-    return f"history-{seed}"
 
 
 class Player:
@@ -210,6 +206,7 @@ class Player:
         self._apps[name] = app
         self._revisions[name] = [("v0", await self._new_template(name, app.subnet))]
         if app.budget:
+            self._record.budgets.add(name)
             await self._send("POST", self._budgets, manifests.budget(name, 1))
         self._record.see(app.kind, await self._send("POST", self._collection(name), self._manifest(name)))
 
@@ -260,6 +257,7 @@ class Player:
     async def forbid(self, name):
         """Let the budget allow no eviction."""
         body = manifests.budget(name, 0)
+        self._record.budgets.add(name)
         if not await self._send("POST", self._budgets, body):
             await self._send("PATCH", f"{self._budgets}/{name}", body)
 
@@ -295,9 +293,11 @@ class Player:
         return self._revisions[name][-1][1]
 
     def _manifest(self, name):
-        return manifests.workload(
+        made = manifests.workload(
             name, self._apps[name], namespace_of(self._history.seed), *self._revisions[name][-1]
         )
+        made["spec"]["template"]["spec"] |= self._history.pod
+        return made
 
     def _path(self, version, plural):
         return f"/apis/{version}/namespaces/{self._namespace}/{plural}"

@@ -115,10 +115,10 @@ def old_pods_are_in_the_way(record, pod, workload):
     return bool({node_of(one) for one in old} & allowed_nodes(record, pod) - taken)
 
 
-def allowed_nodes(record, pod):
+def allowed_nodes(record, pod, version=inf):
     if affinity := pod["spec"].get("affinity"):  # of a DaemonSet, which tolerates cordons
         (term,) = affinity["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][
             "nodeSelectorTerms"
         ]
         return set(term["matchFields"][0]["values"])
-    return record.open_nodes()
+    return record.open_nodes(version)

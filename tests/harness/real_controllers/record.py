@@ -16,6 +16,7 @@ from harness.real_controllers.steps import HALF
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "Job")
 PLACEHOLDER = "Placeholder"
 """The kind under which the pods of a node group are recorded."""
+UNREACHABLE = "node.kubernetes.io/unreachable"
 
 
 class Change(NamedTuple):
@@ -40,14 +41,15 @@ class Record:
     """``beats`` has the resourceVersion of each beat. ``drained``: the pods that a drain has evicted.
 
     ``times`` has the second of each beat, and ``operator_starts`` the resourceVersions before and after each
-    start of a new operator. ``trials`` has the changes that `rollouts.judge` looks at.
+    start of a new operator. ``trials`` has the changes that `rollouts.judge` looks at, and ``budgets`` the
+    workloads that have had a PodDisruptionBudget.
     """
 
     def __init__(self, beats, times=(), operator_starts=()):
         self.beats, self.inputs, self.drained, self.trials = beats, [], set(), []
         self.times, self.operator_starts, self.features, self.slots = times, operator_starts, Features(), 0
         self._lives = defaultdict(lambda: defaultdict(list))
-        self._claims = {}
+        self.budgets, self._claims = set(), {}
 
     def see(self, kind, body, there=True):
         change = Change(int(body["metadata"]["resourceVersion"]), body, there)
@@ -79,7 +81,9 @@ class Record:
         return next((one for one in found if name_of(one) == app), None)
 
     def open_nodes(self, version=inf):
-        return {name_of(one) for one in self.before("Node", version) if not one["spec"].get("unschedulable")}
+        """Return the nodes that are neither cordoned nor lost."""
+        nodes = self.before("Node", version)
+        return {name_of(one) for one in nodes if not one["spec"].get("unschedulable") and not lost_since(one)}
 
     def first(self, pod, test=bool):
         """Return the resourceVersion at which a pod first passed a test, or infinity."""
@@ -112,6 +116,14 @@ class Record:
         index = bisect_left(self.times, self.times[max(before, 0)] + seconds)
         return max(version, self.beats[index - 1]) if index < len(self.times) else inf
 
+    def overdue(self, pod, seconds=0):
+        """Return a resourceVersion from at most some seconds after a pod's grace period, or infinity."""
+        deleted = self.first(pod, lambda one: "deletionTimestamp" in one["metadata"])
+        if deleted == inf:
+            return inf
+        # The API server rounds the end of the grace period down to a second.
+        return self.seconds_after(deleted, max(pod["spec"]["terminationGracePeriodSeconds"] + seconds - 1, 0))
+
 
 def uid_of(body):
     return body["metadata"]["uid"]
@@ -141,6 +153,15 @@ def priority_of(pod):
     return pod["spec"]["priority"]
 
 
+def lost_since(node):
+    """Return the time at which a node got the taint of an unreachable node, or None."""
+    return next((t["timeAdded"] for t in node["spec"].get("taints") or () if t["key"] == UNREACHABLE), None)
+
+
+def is_of_daemon_set(pod):
+    return pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet"
+
+
 def is_ask_pod(placeholder):
     return placeholder["metadata"]["labels"]["sharingaffinity.dev/placeholder"] == "ask"
 
@@ -151,6 +172,11 @@ def image_of(pod):
 
 def cpu_of(pod):
     return pod["spec"]["containers"][0]["resources"]["requests"]["cpu"]
+
+
+def cores_of(pod):
+    quantity = cpu_of(pod)
+    return int(quantity[:-1]) / 1000 if quantity.endswith("m") else float(quantity)
 
 
 def revision_of(pod):
@@ -169,7 +195,11 @@ def runs(pod):
 
 
 def ends(pod):
-    return "deletionTimestamp" in pod["metadata"] or pod["status"]["phase"] in ("Succeeded", "Failed")
+    return "deletionTimestamp" in pod["metadata"] or has_finished(pod)
+
+
+def has_finished(pod):
+    return pod["status"]["phase"] in ("Succeeded", "Failed")
 
 
 def subnet_of(claim):
@@ -181,6 +211,11 @@ def devices_of(claim):
     allocation = claim.get("status", {}).get("allocation")
     results = allocation["devices"]["results"] if allocation else ()
     return {(one["driver"], one["pool"], one["device"]) for one in results}
+
+
+def nodes_of(claim):
+    """Return the nodes of a claim's devices. Each pool has the name of its node."""
+    return {pool for _, pool, _ in devices_of(claim)}
 
 
 def overlap(devices, others):

@@ -11,6 +11,8 @@ from harness.real_controllers.features import Features
 
 WITH_BOUNDS = 1000
 """The first seed whose driver gets lock limits or accepted values."""
+SICK = 2000
+"""The first seed whose cluster loses nodes, has stuck pods, or has a kube-scheduler that is behind."""
 SMALL, LARGE = "100m", "5"
 NODE_CPU = "8"
 WHOLE, HALF = "whole", "half"
@@ -58,10 +60,13 @@ class Step:
 
 @dataclass(frozen=True)
 class History:
+    """``pod`` has further fields for the spec of each pod."""
+
     seed: int
     slots: int
     steps: tuple
     features: Features = field(default_factory=Features)
+    pod: dict = field(default_factory=dict)
 
 
 _MOVABLE = {"Deployment": 1, "StatefulSet": 1}
@@ -80,6 +85,10 @@ _IN_MOVE = dict.fromkeys(_CHANGES, 1) | {
     "forbid": 1,
     "restart": 2,
 }
+
+
+def namespace_of(seed):
+    return f"history-{seed}"
 
 
 def seeds_in(text):

@@ -2,10 +2,22 @@
 
 import re
 from bisect import bisect_left
+from itertools import pairwise
 
 from harness.real_controllers.moves import PLAN, is_evicted
 from harness.real_controllers.progress import refusal_of, without_nodes
-from harness.real_controllers.record import condition, ends, name_of, node_of, revision_of, runs, uid_of
+from harness.real_controllers.record import (
+    condition,
+    devices_of,
+    ends,
+    name_of,
+    node_of,
+    owner_of,
+    revision_of,
+    runs,
+    subnet_of,
+    uid_of,
+)
 
 _OTHER_HISTORIES = re.compile(
     r"0/\d+ nodes are available: |(, )?\d+ node.s. (didn't match Pod's node [a-z/]+|were unschedulable)"
@@ -18,6 +30,8 @@ def timeline(record):
     entries = [(one.began, f">>> {one.text}") for one in record.inputs]
     for life in record.lives("Pod").values():
         entries += _of_pod(record, life)
+    for life in record.lives("ResourceClaim").values():
+        entries += _of_claim(record, life)
     entries += _events(record)
     entries.sort()
     starts = [one for one in record.operator_starts if entries and entries[0][0] < one[0] < entries[-1][0]]
@@ -51,6 +65,15 @@ def _of_pod(record, life):
             yield version, f"{name_of(pod)}: PLAN {text}"
 
 
+def _of_claim(record, life):
+    """Yield the changes of a shared allocation whose pod has no node."""
+    pods = record.lives("Pod").get(owner_of(life[0].body))
+    for (_, before, _), (version, claim, _) in pairwise(life) if pods and subnet_of(life[0].body) else ():
+        if devices_of(before) != devices_of(claim) and version < record.first(pods[0].body, node_of):
+            devices = ", ".join(f"{node}/{device}" for _, node, device in sorted(devices_of(claim)))
+            yield version, f"{name_of(pods[0].body)}: {f'allocated {devices}' if devices else 'deallocated'}"
+
+
 def _state(record, pod):
     if ends(pod):
         if is_evicted(pod):
@@ -60,4 +83,6 @@ def _state(record, pod):
         return "ready" if condition(pod, "Ready") else "running, not ready"
     if node_of(pod):
         return f"bound to {node_of(pod)}"
+    if nominated := pod["status"].get("nominatedNodeName"):
+        return f"nominated for {nominated}"
     return f"created from {', '.join(revision_of(pod))} with subnet {record.subnet(pod)}"

@@ -1,7 +1,8 @@
 """The features keep their promises together, in seeded histories with Kubernetes' own controllers.
 
 `HISTORY_SEEDS=7,20-29` plays these seeds in the short test, and prints all their timelines (pytest -s). From
-seed 1000 on, an administrator also changes lock limits and accepted values.
+seed 1000 on, an administrator also changes lock limits and accepted values. From seed 2000 on, the cluster is
+sick: nodes are lost, pods do not end, and kube-scheduler is behind.
 """
 
 import os
@@ -11,7 +12,9 @@ import pytest
 from harness.priorities import cluster_with_priorities
 from harness.real_controllers.batch import play
 from harness.real_controllers.features import Features, features_of
-from harness.real_controllers.steps import WITH_BOUNDS, seeds_in
+from harness.real_controllers.sick.judge import RECOVERIES
+from harness.real_controllers.sick.steps import MIXED, scene_of
+from harness.real_controllers.steps import SICK, WITH_BOUNDS, seeds_in
 
 pytestmark = pytest.mark.integration
 
@@ -32,6 +35,15 @@ def test_some_histories():
         pytest.fail(f"the histories exercise too little: {served} waiters served, bounds met: {bounds}")
 
 
+def test_sick_histories():
+    seeds, recoveries = (seed for seed in with_all_flags(SICK) if scene_of(seed) != MIXED), set()
+    for _ in range(3):
+        recoveries |= judged(islice(seeds, 6), at_once=6).recoveries.keys()
+        if recoveries == set(RECOVERIES):
+            return
+    pytest.fail(f"the histories exercise too little: {recoveries}")
+
+
 @pytest.mark.long
 def test_300_histories():
     assert judged(range(300), at_once=40).served >= 50
@@ -42,13 +54,19 @@ def test_60_histories_with_bounds():
     assert len(judged(range(WITH_BOUNDS, WITH_BOUNDS + 60), at_once=30).bounds) == 2
 
 
+@pytest.mark.long
+def test_100_sick_histories():
+    assert min(judged(range(SICK, SICK + 100), at_once=12).recoveries[one] for one in RECOVERIES) >= 10
+
+
 def with_all_flags(first):
     """Yield the seeds that close, evict and repack. One operator can play them side by side."""
     return (seed for seed in count(first) if features_of(seed).flags == Features("evict", repack=True).flags)
 
 
 def judged(seeds, **options):
-    with cluster_with_priorities("daemonset", "job", "pod-garbage-collector") as (cluster, kubeconfig):
+    controllers = ("daemonset", "job", "pod-garbage-collector", "taint-eviction")
+    with cluster_with_priorities(*controllers) as (cluster, kubeconfig):
         outcome = play(cluster, kubeconfig, seeds, **options)
     print(outcome)
     if outcome.faults:

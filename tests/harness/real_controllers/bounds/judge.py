@@ -14,9 +14,13 @@ from harness.real_controllers.moves import plans_of
 from harness.real_controllers.record import (
     devices_of,
     ends,
+    has_finished,
+    is_of_daemon_set,
+    lost_since,
     name_of,
     namespace_of,
     node_of,
+    nodes_of,
     owner_of,
     runs,
     subnet_of,
@@ -47,22 +51,19 @@ def refusals(record):
 
 
 def no_lock_beyond_the_limit(record):
-    locks = [
-        (version, claim) for version, claim in _allocations(record) if _sets_lock(record, version, claim)
-    ]
+    locks = [(version, claim) for version, claim in allocations(record) if _sets_lock(record, version, claim)]
     for version, claim in locks:
         namespace, since = namespace_of(claim), record.shifted(version, -RACE)
         # Of two locks, each decision knew the other or was known to it. A join may have overtaken this write.
         recent = {uid_of(one) for at, one in locks if since < at < version}
-        held = _held_throughout(record, namespace, version).union(
-            *(devices_of(one) for one in _holders(record, namespace, version) if uid_of(one) in recent)
-        )
+        ((_, node, _),) = devices_of(claim)
+        held = _counted_throughout(record, namespace, version, node, recent)
         if len(held) >= max(limit_of(spec, namespace) for spec in _specs(record, version)):
             yield Breach(f"at {version}, {name_of(claim)} set a lock beside {len(held)} devices")
 
 
 def only_accepted_values_get_devices(record):
-    for version, claim in _allocations(record):
+    for version, claim in allocations(record):
         if not any(accepts(spec, subnet_of(claim)) for spec in _specs(record, version)):
             yield Breach(f"at {version}, {name_of(claim)} got a device for {subnet_of(claim)}")
 
@@ -70,7 +71,7 @@ def only_accepted_values_get_devices(record):
 def no_plan_beyond_the_bounds(record):
     for plan in plans_of(record):
         namespace, subnet = namespace_of(plan.waiter), record.subnet(plan.waiter)
-        held = len(_held_throughout(record, namespace, plan.began))
+        held = len(_counted_throughout(record, namespace, plan.began, plan.node))
         if not any(
             accepts(one, subnet) and held < limit_of(one, namespace) for one in _specs(record, plan.began)
         ):
@@ -131,7 +132,7 @@ def accepts(spec, subnet):
     return subnet in spec.get("acceptedValues", {}).get("subnet", [subnet])
 
 
-def _allocations(record):
+def allocations(record):
     for life in record.lives("ResourceClaim").values():
         for before, (version, claim, _) in pairwise(life):
             if subnet_of(claim) and devices_of(claim) - devices_of(before.body):
@@ -148,10 +149,41 @@ def held_by(record, namespace, version=inf):
     return set().union(*map(devices_of, _holders(record, namespace, version)))
 
 
-def _held_throughout(record, namespace, version):
-    return set.intersection(
-        *(held_by(record, namespace, at) for at in _moments(record, "ResourceClaim", version))
-    )
+def counted_by(record, namespace, version):
+    """Return the devices that count for a namespace's limit."""
+    claims = _holders(record, namespace, version)
+    return set().union(*(devices_of(one) for one in claims if _counts(record, one, version)))
+
+
+def _counts(record, claim, version):
+    """Tell whether an allocated claim counts. It does not if its pod has to leave a cordoned or lost node."""
+    nodes = [one for one in record.before("Node", version) if name_of(one) in nodes_of(claim)]
+    if not nodes or name_of(nodes[0]) in record.open_nodes(version):
+        return True
+    pod = next((one for one in record.before("Pod", version) if uid_of(one) == owner_of(claim)), None)
+    if not pod or has_finished(pod):
+        return False
+    if nodes[0]["spec"].get("unschedulable") and not is_of_daemon_set(pod):  # those tolerate cordons
+        return False
+    if not (since := lost_since(nodes[0])):
+        return True
+    is_new = claim["status"]["allocation"].get("allocationTimestamp", since) > since
+    return bool(node_of(pod)) and (is_new or version <= record.overdue(pod))
+
+
+def _counted_throughout(record, namespace, version, node, recent=()):
+    """Return the devices that surely counted for a lock on a node. On a cordoned or lost node, all count.
+
+    The claims with the UIDs ``recent`` are taken as allocated in all that time.
+    """
+    new = [one for one in _holders(record, namespace, version) if uid_of(one) in recent]
+    moments = {version}.union(*(_moments(record, kind, version) for kind in ("ResourceClaim", "Node")))
+    held, young = [], []
+    for at in moments:
+        counts_all = node in {name_of(one) for one in record.before("Node", at)} - record.open_nodes(at)
+        held.append((held_by if counts_all else counted_by)(record, namespace, at))
+        young.append(set().union(*(devices_of(c) for c in new if counts_all or _counts(record, c, at))))
+    return set.intersection(*held) | set.intersection(*young)
 
 
 def _sets_lock(record, version, claim):

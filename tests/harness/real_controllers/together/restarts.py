@@ -27,7 +27,7 @@ from harness.real_controllers.record import (
     Record,
     app_of,
     condition,
-    cpu_of,
+    cores_of,
     devices_of,
     ends,
     name_of,
@@ -147,7 +147,7 @@ class _Share:
             node in progress.allowed_nodes(record, pod)
             and all(record.setting(one.pod) == record.setting(pod) for one in holders)
             and len(holders) < slots
-            and sum(_cores(cpu_of(one)) for one in (pod, *beside)) <= _cores(NODE_CPU)
+            and sum(map(cores_of, (pod, *beside))) <= float(NODE_CPU)
             and bounds.accepts(bounds.spec_at(record), record.subnet(pod))
             and (joins_own or self._has_headroom())
         )
@@ -265,7 +265,3 @@ class _Share:
         namespace, absent = namespace_of(self.old.pod), self._intruders + self._lockers
         own = [one for one in self.holds if one.ended == inf and namespace_of(one.pod) == namespace]
         return len({device for one in own if one not in absent for device in one.devices}) < self._limit
-
-
-def _cores(quantity: str) -> float:
-    return int(quantity[:-1]) / 1000 if quantity.endswith("m") else float(quantity)

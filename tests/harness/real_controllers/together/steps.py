@@ -19,7 +19,11 @@ _RESTARTS = {"roll_image": 4, "roll_setting": 4, "upgrade": 1, "delete_pods": 2}
 
 
 def draw(seed: int) -> History:
-    return _Drawing(steps.draw(seed) if seed < WITH_BOUNDS else with_bounds.draw(seed)).history()
+    return with_restarts(steps.draw(seed) if seed < WITH_BOUNDS else with_bounds.draw(seed))
+
+
+def with_restarts(base: History) -> History:
+    return _Drawing(base).history()
 
 
 class _Drawing:
