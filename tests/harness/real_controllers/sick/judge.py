@@ -27,7 +27,7 @@ from harness.real_controllers.record import (
     uid_of,
 )
 from harness.real_controllers.sick.moments import SAFE_WAIT, Json, Moment, lasting
-from harness.real_controllers.sick.steps import QUEUE, QUEUE_PRIORITY
+from harness.real_controllers.sick.steps import OVERTAKING, QUEUE, QUEUE_PRIORITY
 from harness.real_controllers.together import judge as together
 
 RECOVERIES = GAVE_WAY, REPLACED = "an allocation gave way", "a namespace at its limit left a node"
@@ -212,14 +212,15 @@ def _blocked_nodes(moment: Moment, pod: Json) -> set[str]:
 
 
 def _is_behind_for(record: Record, pod: Json, version: float) -> bool:
-    """Tell whether kube-scheduler was kept from binding a pod. A full queue lets important pods pass."""
+    """Tell whether kube-scheduler was kept from binding a pod. Some delays let important pods pass."""
     for one in record.inputs:
         if one.action == "fall_behind" and one.began < version:
             healed = min(
                 (end.ended for end in record.inputs if end.action == "catch_up" and end.began > one.began),
                 default=inf,
             )
-            if version <= healed and (QUEUE not in one.text or priority_of(pod) <= QUEUE_PRIORITY):
+            passes = one.text.endswith((QUEUE, OVERTAKING)) and priority_of(pod) > QUEUE_PRIORITY
+            if version <= healed and not passes:
                 return True
     return False
 

@@ -16,7 +16,16 @@ from aiohttp import web
 
 from e2e import state, thrift
 from e2e.cluster import Cluster
-from harness.real_controllers.sick.steps import BIND, CYCLE, NOMINATION, PAUSE, QUEUE, QUEUE_PRIORITY
+from harness.real_controllers.record import priority_of
+from harness.real_controllers.sick.steps import (
+    BIND,
+    CYCLE,
+    NOMINATION,
+    OVERTAKING,
+    PAUSE,
+    QUEUE,
+    QUEUE_PRIORITY,
+)
 from harness.week.feed import insist
 from sharing_affinity.runtime.kube.client import Client
 
@@ -38,7 +47,7 @@ class Scheduler:
     def __init__(self, cluster: Cluster, client: Client, name: str, namespaces: list[str]) -> None:
         self._cluster, self._client, self._name, self._namespaces = cluster, client, name, namespaces
         self._pki = cluster.folder / "pki"
-        self._gates = {how: asyncio.Event() for how in (CYCLE, NOMINATION, BIND)}
+        self._gates = {how: asyncio.Event() for how in (CYCLE, NOMINATION, OVERTAKING, BIND)}
 
     async def start(self) -> None:
         url = await self._serve()
@@ -101,7 +110,12 @@ class Scheduler:
     async def _admit(self, request: web.Request) -> web.Response:
         review = await request.json()
         asked = review.pop("request")
-        await self._gates[BIND if asked["subResource"] == "binding" else NOMINATION].wait()
+        if asked["subResource"] == "binding":
+            await self._gates[BIND].wait()
+        else:
+            await self._gates[NOMINATION].wait()
+            if priority_of(asked["object"]) <= QUEUE_PRIORITY:
+                await self._gates[OVERTAKING].wait()
         return web.json_response(review | {"response": {"uid": asked["uid"], "allowed": True}})
 
     # --- objects ---

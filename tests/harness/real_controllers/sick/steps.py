@@ -17,13 +17,15 @@ from harness.real_controllers.together.steps import with_restarts
 
 QUEUE, PAUSE, CYCLE, NOMINATION, BIND = "queue", "pause", "cycle", "nomination", "bind"
 """kube-scheduler has a full queue, its process stands still, or a step of its work for a pod takes long."""
+OVERTAKING = "overtaking"
+"""Only the nominations of unimportant pods take long, as behind a slow webhook for their namespace."""
 QUEUE_PRIORITY = 3
-"""The priority of the pods that fill the queue."""
+"""The priority of the pods that fill the queue. Pods above it are important."""
 KUBELET, FINALIZER = "kubelet", "finalizer"
 """What keeps a pod from ending."""
 CONTEST, LOSS, STUCK, MIXED = "contest", "loss", "stuck", "mixed"
 
-_LAGS = (QUEUE, QUEUE, QUEUE, PAUSE, CYCLE, NOMINATION, BIND)
+_LAGS = (OVERTAKING, QUEUE, QUEUE, PAUSE, CYCLE, NOMINATION, BIND)
 _IN_PLACE = {"strategy": {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}}
 
 
@@ -77,7 +79,7 @@ class _Drawing:
         if chance() < 0.6:
             self.add("until_served", "app2", pause=2)
         # A loser could go there while kube-scheduler still works with its old node.
-        if chance() < 0.5:
+        if chance() < 0.5 or how == OVERTAKING:
             self.add("add_node", "spare")
         self.add("catch_up", pause=pick((0, 1, 3, 6, 12)))
         self.add("until_served", "app2", pause=4)
