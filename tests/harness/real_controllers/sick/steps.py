@@ -76,11 +76,12 @@ class _Drawing:
         if chance() < 0.25:
             self.add(pick(("delete", "roll_image")), pick(("app1", "app2")), pause=pick((2, 8)))
         # kube-scheduler may also come back at any moment of the wait.
-        if chance() < 0.6:
+        if chance() < 0.6 or how == OVERTAKING:
             self.add("until_served", "app2", pause=2)
         # A loser could go there while kube-scheduler still works with its old node.
         if chance() < 0.5 or how == OVERTAKING:
-            self.add("add_node", "spare")
+            self.add("add_node", "spare", pause=4)
+            self.add("until_allocated", "app1", pause=2)
         self.add("catch_up", pause=pick((0, 1, 3, 6, 12)))
         self.add("until_served", "app2", pause=4)
         self.add("delete", "app2", pause=8)
