@@ -13,7 +13,7 @@ from harness.priorities import cluster_with_priorities
 from harness.real_controllers.batch import play
 from harness.real_controllers.features import Features, features_of
 from harness.real_controllers.sick.judge import RECOVERIES
-from harness.real_controllers.sick.steps import MIXED, scene_of
+from harness.real_controllers.sick.steps import CONTEST, LOSS, STUCK, scene_of
 from harness.real_controllers.steps import SICK, WITH_BOUNDS, seeds_in
 
 pytestmark = pytest.mark.integration
@@ -36,9 +36,12 @@ def test_some_histories():
 
 
 def test_sick_histories():
-    seeds, recoveries = (seed for seed in with_all_flags(SICK) if scene_of(seed) != MIXED), set()
+    contests, losses, stuck = map(with_scene, (CONTEST, LOSS, STUCK))
+    recoveries = set()
     for _ in range(3):
-        recoveries |= judged(islice(seeds, 6), at_once=6).recoveries.keys()
+        recoveries |= judged(
+            [next(stuck), *islice(losses, 2), *islice(contests, 3)], at_once=6
+        ).recoveries.keys()
         if recoveries == set(RECOVERIES):
             return
     pytest.fail(f"the histories exercise too little: {recoveries}")
@@ -62,6 +65,10 @@ def test_100_sick_histories():
 def with_all_flags(first):
     """Yield the seeds that close, evict and repack. One operator can play them side by side."""
     return (seed for seed in count(first) if features_of(seed).flags == Features("evict", repack=True).flags)
+
+
+def with_scene(scene):
+    return (seed for seed in with_all_flags(SICK) if scene_of(seed) == scene)
 
 
 def judged(seeds, **options):
