@@ -281,8 +281,15 @@ def test_a_plan_waits_for_a_stuck_holder(story, budgets, broken):
     story.delete("db-1")
     story.create("high-1", "y", priority=100)
     story.plan("n3")
-    assert story.broken(judge.STUCK_AFTER + MARGIN) == []
+    assert story.broken(judge.STUCK_AFTER + judge.PLAN_CHECK + MARGIN) == []
     assert story.broken() == broken
+
+
+def test_a_plan_begins_on_a_lost_node(story):
+    story.lose("n3")
+    story.create("high-1", "y", priority=100)
+    story.plan("n3")
+    assert story.broken(MARGIN + RACE - 3) == [judge.no_plan_waits_for_a_stuck_holder]
 
 
 def test_the_seeds_draw_each_step_and_heal_each_sickness():

@@ -8,14 +8,16 @@ from math import inf
 from harness.real_controllers.bounds import judge as bounds
 from harness.real_controllers.excuses import RACE
 from harness.real_controllers.judge import Breach
-from harness.real_controllers.moves import moves_of
+from harness.real_controllers.moves import PLAN, moves_of
 from harness.real_controllers.record import (
     Change,
     Record,
     app_of,
+    condition,
     devices_of,
     ends,
     has_finished,
+    lost_since,
     name_of,
     namespace_of,
     node_of,
@@ -33,6 +35,8 @@ from harness.real_controllers.together import judge as together
 RECOVERIES = GAVE_WAY, REPLACED = "an allocation gave way", "a namespace at its limit left a node"
 STUCK_AFTER = 20
 """Seconds after its grace period from which a holder counts as stuck, with the histories' flags."""
+PLAN_CHECK = 10
+"""Seconds between two checks of a running plan."""
 
 
 def breaches(record: Record) -> list[tuple[str, Breach]]:
@@ -153,7 +157,11 @@ def no_plan_waits_for_a_stuck_holder(record: Record) -> Iterator[Breach]:
             if [one.node, one.device] in [device[1:] for device in plan.get("devices", ())]
             and record.setting(one.pod) != record.setting(pod)
         )
-        if not any(record.overdue(one, STUCK_AFTER) < moment.version for one in in_the_way):
+        stuck = min((stuck_since(record, one, moment.version) for one in in_the_way), default=inf)
+        if stuck > moment.version:
+            return set()
+        began = record.first(pod, lambda earlier: condition(earlier, PLAN) == condition(pod, PLAN))
+        if began < stuck and moment.version < record.seconds_after(stuck, PLAN_CHECK):
             return set()
         nodes = moment.nodes_for(pod, lambda holder: is_victim(holder, pod)) - {plan["node"]}
         return nodes if moment.has_headroom(pod) else set()
@@ -173,6 +181,14 @@ PROMISES = (
     limits_stop_no_replacement,
     no_plan_waits_for_a_stuck_holder,
 )
+
+
+def stuck_since(record: Record, pod: Json, version: float, after: float = STUCK_AFTER) -> float:
+    """Return the resourceVersion from which a holder is long overdue, or on a node that is still lost."""
+    lost = [lost_since(one) for one in record.before("Node", version) if name_of(one) == node_of(pod)]
+    changes = (one for one in record.changes("Node") if name_of(one.body) == node_of(pod) and any(lost))
+    losses = [one.version for one in changes if lost_since(one.body) in lost]
+    return min([record.overdue(pod, after), *losses])
 
 
 def _is_being_bound(pod: Json) -> bool:

@@ -25,7 +25,7 @@ from harness.real_controllers.record import (
     runs,
     uid_of,
 )
-from harness.real_controllers.sick.judge import STUCK_AFTER
+from harness.real_controllers.sick.judge import STUCK_AFTER, stuck_since
 from harness.real_controllers.sick.moments import SAFE_WAIT, Json, Moment, deadline
 from harness.real_controllers.sick.scheduler import Scheduler
 from harness.real_controllers.sick.steps import KUBELET
@@ -174,7 +174,7 @@ class SickPlayer(TogetherPlayer):
 
         def are_stuck(now: Moment) -> bool:
             ending = (one.pod for one in now.holders if ends(one.pod))
-            return all(self._record.overdue(pod, STUCK_AFTER + 2) < inf for pod in ending)
+            return all(stuck_since(self._record, pod, inf, STUCK_AFTER + 2) < inf for pod in ending)
 
         return await self._until(are_stuck, STUCK_AFTER + _LEAVING)
 
