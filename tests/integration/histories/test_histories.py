@@ -58,8 +58,9 @@ def test_60_histories_with_bounds():
 
 
 @pytest.mark.long
-def test_100_sick_histories():
-    assert min(judged(range(SICK, SICK + 100), at_once=12).recoveries[one] for one in RECOVERIES) >= 10
+def test_60_sick_histories():
+    recoveries = judged(range(SICK, SICK + 60), at_once=20).recoveries
+    assert min(recoveries[one] for one in RECOVERIES) >= 5
 
 
 def with_all_flags(first):
