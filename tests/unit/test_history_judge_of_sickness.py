@@ -13,7 +13,7 @@ from harness.real_controllers.features import Features
 from harness.real_controllers.moves import EVICTING, PLAN
 from harness.real_controllers.record import UNREACHABLE, Input
 from harness.real_controllers.sick import judge, steps
-from harness.real_controllers.sick.moments import MARGIN, SAFE_WAIT
+from harness.real_controllers.sick.moments import MARGIN, PINNED, SAFE_WAIT
 from harness.real_controllers.sick.player import SickPlayer
 from harness.real_controllers.steps import SICK
 
@@ -190,17 +190,18 @@ def test_the_loser_is_forgotten(story):
     story.contest()
     story.give_way()
     story.node("n5")
+    story.scheduler("catch_up")
     assert story.broken() == [judge.losers_are_served_again]
 
 
-def test_the_loser_stays_with_its_node_until_a_later_pod_is_bound(story):
+def test_the_loser_stays_with_its_node_while_the_scheduler_is_behind(story):
     story.contest()
     story.allocate("low-1", None)
     story.allocate("high-1", "n4")
     story.scheduler("fall_behind", steps.PAUSE)
     story.node("n5")
     assert story.broken() == []
-    assert story.broken(10 * SAFE_WAIT + LONG) == [judge.losers_are_served_again]
+    assert story.broken(PINNED + LONG) == [judge.losers_are_served_again]
 
 
 def test_a_pod_for_which_holders_were_evicted_keeps_its_device(story):

@@ -29,7 +29,6 @@ from harness.real_controllers.record import (
     uid_of,
 )
 from harness.real_controllers.sick.moments import SAFE_WAIT, Json, Moment, lasting
-from harness.real_controllers.sick.steps import OVERTAKING, QUEUE, QUEUE_PRIORITY
 from harness.real_controllers.together import judge as together
 
 RECOVERIES = GAVE_WAY, REPLACED = "an allocation gave way", "a namespace at its limit left a node"
@@ -119,7 +118,7 @@ def losers_are_served_again(record: Record) -> Iterator[Breach]:
 
 def pods_with_devices_are_bound(record: Record) -> Iterator[Breach]:
     def could_be_bound(moment: Moment, pod: Json) -> set[str]:
-        if _is_behind_for(record, pod, moment.version):
+        if moment.is_behind_for(pod):
             return set()
         nodes = {one.node for one in moment.holders if one.pod is pod} & moment.open_nodes
         return {node for node in nodes if moment.has_cpu(pod, node, moment.holders)}
@@ -202,7 +201,7 @@ def _could_take(moment: Moment, pod: Json) -> set[str]:
     def gives_way(holder: Json) -> bool:
         is_lower = priority_of(holder) < priority_of(pod)
         is_idle = moment.is_unbound(holder) and not _is_being_bound(holder)
-        return is_lower and is_idle and not moment.has_cost_evictions(holder)
+        return is_lower and is_idle and not moment.keeps_its_device(holder)
 
     return moment.nodes_for(pod, gives_way) if moment.has_headroom(pod) else set()
 
@@ -225,20 +224,6 @@ def _blocked_nodes(moment: Moment, pod: Json) -> set[str]:
         for one in then.holders
         if one.node in nodes and not node_of(one.pod) and priority_of(one.pod) < priority_of(pod)
     }
-
-
-def _is_behind_for(record: Record, pod: Json, version: float) -> bool:
-    """Tell whether kube-scheduler was kept from binding a pod. Some delays let important pods pass."""
-    for one in record.inputs:
-        if one.action == "fall_behind" and one.began < version:
-            healed = min(
-                (end.ended for end in record.inputs if end.action == "catch_up" and end.began > one.began),
-                default=inf,
-            )
-            passes = one.text.endswith((QUEUE, OVERTAKING)) and priority_of(pod) > QUEUE_PRIORITY
-            if version <= healed and not passes:
-                return True
-    return False
 
 
 def _claim_lives(record: Record) -> list[list[Change]]:

@@ -30,12 +30,15 @@ from harness.real_controllers.record import (
     subnet_of,
     uid_of,
 )
+from harness.real_controllers.sick.steps import OVERTAKING, QUEUE, QUEUE_PRIORITY
 from harness.real_controllers.steps import HALF, NODE_CPU
 
 Json = dict[str, Any]
 
 SAFE_WAIT = 4
 """The operator's `--cool-down` in seconds. Taking an allocation back lasts at most that long."""
+PINNED = 10 * SAFE_WAIT
+"""Seconds for which a pod that gave way may only return to its node, unless kube-scheduler refuses it."""
 MARGIN = 40
 """Beats in which the operator must act. They take ten seconds on an idle machine."""
 _STRIDE = 4
@@ -127,15 +130,26 @@ class Moment:
         return losses[-1] if losses else None
 
     def _may_move(self, pod: Json, cleared: int) -> bool:
-        """Tell whether the operator knows that kube-scheduler no longer works with the pod's old node."""
-        record = self.record
-        later = {owner_of(claim) for version, claim in bounds.allocations(record) if version > cleared}
-        has_gone_on = any(node_of(one) for uid, one in self.pods.items() if uid in later)
-        is_certain = has_gone_on and "nominatedNodeName" not in pod["status"]
-        return is_certain or deadline(record, cleared, 10 * SAFE_WAIT) < self.version
+        """Tell whether kube-scheduler can refuse a loser again, or the operator no longer waits for that."""
+        return not self.is_behind_for(pod) or deadline(self.record, cleared, PINNED) < self.version
 
-    def has_cost_evictions(self, pod: Json) -> bool:
-        """Tell whether holders were evicted for a pod, or whether it may replace a moved pod."""
+    def is_behind_for(self, pod: Json) -> bool:
+        """Tell whether kube-scheduler is kept from binding a pod. Some delays let important pods pass."""
+        inputs = [one for one in self.record.inputs if one.began < self.version]
+        healed = max(
+            (one.ended for one in inputs if one.action == "catch_up" and one.ended < self.version), default=0
+        )
+        delays = [one.text for one in inputs if one.action == "fall_behind" and one.began > healed]
+        is_important = priority_of(pod) > QUEUE_PRIORITY
+        return any(not (is_important and text.endswith((QUEUE, OVERTAKING))) for text in delays)
+
+    def keeps_its_device(self, pod: Json) -> bool:
+        """Tell whether an unbound pod may be one that does not give way.
+
+        Holders were evicted for it, it replaces a moved pod, or it is a loser that has waited for `PINNED`.
+        """
+        if (loss := self.last_loss(pod)) and self.record.seconds_after(loss[0], PINNED) < self.version:
+            return True
         return any(
             uid_of(move.plan.waiter) == uid_of(pod)
             or (not move.plan.by_priority and app_of(move.victim) == app_of(pod))

@@ -26,7 +26,7 @@ from harness.real_controllers.record import (
     uid_of,
 )
 from harness.real_controllers.sick.judge import STUCK_AFTER, stuck_since
-from harness.real_controllers.sick.moments import SAFE_WAIT, Json, Moment, deadline
+from harness.real_controllers.sick.moments import PINNED, SAFE_WAIT, Json, Moment, deadline
 from harness.real_controllers.sick.scheduler import Scheduler
 from harness.real_controllers.sick.steps import KUBELET
 from harness.real_controllers.steps import Step
@@ -169,6 +169,15 @@ class SickPlayer(TogetherPlayer):
 
         return await self._until(is_served, SAFE_WAIT + _LEAVING * bool(self._lost()))
 
+    async def until_moved(self, name: str) -> str:
+        """Wait until no pod of a workload has lost its device, and waits beside a node without holders."""
+
+        def has_moved(now: Moment) -> bool:
+            losers = [pod for pod in now.waiters if app_of(pod) == name and now.last_loss(pod)]
+            return not (losers and now.open_nodes - {one.node for one in now.holders})
+
+        return await self._until(has_moved, PINNED)
+
     async def until_stuck(self) -> str:
         """Wait until all holders that are being deleted are gone, or count as stuck."""
 
@@ -201,7 +210,7 @@ class SickPlayer(TogetherPlayer):
 
     async def _do(self, step: Step) -> None:
         """The second team's player cannot wait for its workloads, so this one does."""
-        if step.action in ("until_allocated", "until_served"):
+        if step.action in ("until_allocated", "until_served", "until_moved"):
             await getattr(self, step.action)(step.target)
         else:
             await super()._do(step)

@@ -81,7 +81,7 @@ class _Drawing:
         # A loser could go there while kube-scheduler still works with its old node.
         if chance() < 0.5 or how == OVERTAKING:
             self.add("add_node", "spare", pause=4)
-            self.add("until_allocated", "app1", pause=2)
+            self.add("until_moved" if how in (CYCLE, PAUSE) else "until_allocated", "app1", pause=2)
         self.add("catch_up", pause=pick((0, 1, 3, 6, 12)))
         self.add("until_served", "app2", pause=4)
         self.add("delete", "app2", pause=8)
