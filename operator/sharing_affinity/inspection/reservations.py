@@ -18,7 +18,12 @@ def with_pods(
     engine: Engine, options: Options, pods: Iterable[Pod], now: float, nodes: Iterable[Node] = ()
 ) -> Engine:
     """Make an engine that knows these pods and nodes too, as a new operator with these ``options`` would."""
-    options = replace(engine.options, lock_preemption=options.lock_preemption, repack=options.repack)
+    options = replace(
+        engine.options,
+        lock_preemption=options.lock_preemption,
+        repack=options.repack,
+        reopen_after=options.reopen_after,
+    )
     inventory, informed = engine.inventory(), Engine(options, engine.extractions)
     informed.workloads.objects.on_demand = True
     for kind, views in (

@@ -70,6 +70,7 @@ def encode(
         "leastStranded": options.least_stranded,
         "lockPreemption": options.lock_preemption,
         "closeAfterSeconds": options.close_after,
+        "reopenAfterSeconds": options.reopen_after,
         "closedShare": options.closed_share,
         "spreadDevices": options.spread_devices,
         "repack": options.repack,
@@ -118,7 +119,11 @@ def decode(raw: Mapping[str, Any]) -> Leader:
             least_stranded=report.flag("leastStranded"),
         )
         options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))
-        options = replace(options, grace=float(report.data.get("graceSeconds", options.grace)))
+        options = replace(
+            options,
+            grace=float(report.data.get("graceSeconds", options.grace)),
+            reopen_after=float(report.data.get("reopenAfterSeconds", options.reopen_after)),
+        )
         repacked = report.integer("repackedDevices"), report.integer("movedPods")
         obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
         return Leader(holder, False, report.text("version"), options, obstacles, missing, repacked)

@@ -10,7 +10,9 @@ from sharing_affinity import __version__
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.leader.leader_report import ANNOTATION, Leader, decode, encode
 
-OPTIONS = Options(False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True, grace=7.0)
+OPTIONS = Options(
+    False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True, grace=7.0, reopen_after=9.0
+)
 OPTIONS = replace(OPTIONS, packing=False, clean_reserve=0.25, most_allocated=True)
 OPTIONS = replace(OPTIONS, spread_devices=2, repack=True, repack_moves=5)
 
