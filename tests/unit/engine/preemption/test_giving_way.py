@@ -342,16 +342,31 @@ def test_nobody_is_evicted_for_a_loser_that_will_get_another_node():
     assert (world.gave_way(), world.evicted) == (["low0"], [])
 
 
-def test_a_pod_for_which_others_were_evicted_keeps_its_device():
-    world = Behind(mode="evict")
-    world.running("victim", 1)
-    assert not world.start("first", "w", 10)
+def evicting_for_first():
+    """The pod `first` has evicted on n1, and has its device."""
+    world = Behind(*nodes("n1", "n2"), mode="evict")
+    world.running("victim", 1, **on("n1"))
+    world.running("other", 1, "b", 5, **on("n2"))
+    assert not world.start("first", "w", 10, **on("n1"))
     world.wait(4)
     world.end("victim0")
+    return world
+
+
+@pytest.mark.parametrize("policy", ["Never", "PreemptLowerPriority"])
+def test_a_pod_for_which_others_were_evicted_gives_way_to_a_newer_one(policy):
+    world = evicting_for_first()
     assert world.devices("first")
-    assert not world.start("second", "x", 100, preemptionPolicy="Never")
+    assert world.start("second", "x", 100, preemptionPolicy=policy)
     world.wait(20)
-    assert (world.gave_way(), world.devices("first")) == ([], ["eth1"])
+    assert (world.gave_way(), world.evicted, world.node_of("second")) == (["first"], ["victim0"], "n1")
+
+
+def test_a_plan_whose_pod_has_its_device_uses_none_of_the_closed_share():
+    world = evicting_for_first()
+    assert not world.start("second", "x", 100, **on("n2"))
+    world.wait(4)
+    assert world.evicted == ["victim0", "other0"]
 
 
 class BehindAndBounded(Lagging, Bounded):

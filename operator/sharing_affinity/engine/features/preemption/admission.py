@@ -245,6 +245,7 @@ class Admission:
             for plan in self.plans.by_pod.values()
             if plan.waiter.meta.namespace == pod.meta.namespace
             and plan.waiter.key != pod.key
+            and not self._state.is_served(plan.waiter)
             and wanted.isdisjoint(plan.content.devices)
         ]
         ended: list[Plan] = []

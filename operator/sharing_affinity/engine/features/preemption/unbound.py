@@ -11,7 +11,7 @@ from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of, without
-from sharing_affinity.engine.features.preemption.plans import rank
+from sharing_affinity.engine.features.preemption.plans import Plan, rank
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -40,7 +40,8 @@ def yielding(state: ClusterState, claims: Iterable[Claim], waiter: Pod) -> list[
     moved = {one.owner for one in table.with_places}
 
     def stays(pod: Pod) -> bool:
-        has_cost_others = table.awaits_victims(pod) or (moved and service_of(pod) in moved)
+        plan = table.by_waiter.get(pod.key)
+        has_cost_others = (isinstance(plan, Plan) and not plan.yields(waiter)) or service_of(pod) in moved
         return bool(pod.priority >= waiter.priority or pod.node_name or pod.group or has_cost_others)
 
     found = []
