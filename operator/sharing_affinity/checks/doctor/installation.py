@@ -12,7 +12,7 @@ from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Findin
 from sharing_affinity.inspection import leadership
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES
+from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES, PRIORITIES, WITHOUT_PRIORITIES
 from sharing_affinity.runtime.leader.leader_report import Leader
 from sharing_affinity.runtime.plan_rights import EVICTION, WORKLOADS
 
@@ -41,6 +41,8 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
     missing = ", ".join(right for right in others if right not in (EVICTION.name, WORKLOADS.name))
     if leader.leads and missing:
         found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
+        if all(PRIORITIES.resource in right for right in missing.split(", ")):
+            found = f"{WITHOUT_PRIORITIES}, because the operator may not: {missing}"
         yield Finding("role", WRONG, found, "apply the ClusterRole of the operator's version")
     if leader.leads and leader.version == __version__:
         yield Finding("version", OK, f"operator and command line have version {__version__}")

@@ -104,6 +104,7 @@ NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
 SERVICES: Final = Kind("Service", "v1", "services", namespaced=True)
 BUDGETS: Final = Kind("PodDisruptionBudget", "policy/v1", "poddisruptionbudgets", namespaced=True)
 PRIORITIES: Final = Kind("PriorityClass", "scheduling.k8s.io/v1", "priorityclasses")
+WITHOUT_PRIORITIES: Final = "unbound pods may keep their devices from more important pods"
 POD_GROUPS: Final = Kind(
     "PodGroup",
     "scheduling.k8s.io/v1beta1",

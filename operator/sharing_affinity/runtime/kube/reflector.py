@@ -40,7 +40,7 @@ from sharing_affinity.runtime.kube import heartbeats
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.decoders import decoders
 from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError, RestoredError
-from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.runtime.kube.kinds import PRIORITIES, WITHOUT_PRIORITIES, Kind
 from sharing_affinity.runtime.process.clock import elapsed
 from sharing_affinity.runtime.process.pacing import backoff
 
@@ -407,8 +407,9 @@ class Reflector:
             self.status.synced = True
             await self._list_done()
         if self.status.forbidden != verb:
+            effect = "the operator may choose nodes that kube-scheduler refuses"
             log.warning(
-                "missing permission: the operator may choose nodes that kube-scheduler refuses",
+                f"missing permission: {WITHOUT_PRIORITIES if self.kind == PRIORITIES else effect}",
                 permission=f"{verb} {self.kind.resource}",
                 remedy="apply the ClusterRole sharing-affinity-operator of this version",
             )
