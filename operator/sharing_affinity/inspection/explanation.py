@@ -154,8 +154,10 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             return content | {"rollout": finding_fields(decision.stall)}
         plan = None
         if decision.outlook is not None:
-            (plan,) = (plan for plan in simulation.engine.plans() if plan.pod == key)
-            content.update(plan=preemption.plan_fields(plan), outlook=finding_fields(decision.outlook))
+            # There is no plan if unbound pods give way.
+            if plan := next((plan for plan in simulation.engine.plans() if plan.pod == key), None):
+                content["plan"] = preemption.plan_fields(plan)
+            content["outlook"] = finding_fields(decision.outlook)
         if plan is None or not plan.evicts:
             closed = plan.devices if plan else ()
             if holders := unstarted_holders.in_the_way(simulation, decision.diagnosis.nodes, closed):
