@@ -17,7 +17,7 @@ def features_called(world, holder="holder", waiter="waiter"):
     def note(frame, event, _):
         parts = Path(frame.f_code.co_filename).parts
         if event == "call" and parts[-3:-2] == ("features",):
-            called.add("giving way" if parts[-1] == "giving_way.py" else parts[-2])
+            called.add("giving way" if parts[-1] in ("giving_way.py", "cool_downs.py") else parts[-2])
 
     sys.setprofile(note)
     try:

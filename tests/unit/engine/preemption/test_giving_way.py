@@ -7,6 +7,7 @@ from harness import objects as o
 from harness.bounds import OTHER, Bounded, bounded
 from harness.lagging import Lagging, priority_class
 from harness.rollouts import Rolling, nodes
+from harness.sizes import first
 from harness.volumes import HOST
 
 from sharing_affinity.api.findings import Cause
@@ -226,6 +227,44 @@ def test_the_loser_is_told_why_it_cannot_have_the_free_device():
     assert answer.advice is None
 
 
+@pytest.mark.parametrize("new_process", [False, True])
+@pytest.mark.parametrize("priority", [0, -5], ids=["an equal", "a lower priority"])
+def test_the_loser_keeps_its_place_on_another_node(priority, new_process):
+    world = loser_beside_a_free_node()
+    world.wait(4)
+    assert not world.start("other-value", "b", priority)
+    if new_process:
+        world.fail_over()
+    joined = [world.start(f"same-value{number}", "a", priority) for number in range(4)]
+    assert joined == [["eth1"]] * 3 + [[]]
+    world.refuse_with("low0", UNALLOCATED)
+    world.wait(44)
+    assert (world.node_of("low0"), world.engine.reservations(world.now)) == ("n2", ())
+
+
+def test_the_place_of_a_loser_is_free_when_it_is_deleted():
+    world = loser_beside_a_free_node()
+    assert not world.start("later", "b")
+    world.end("low0")
+    world.wait(12)
+    assert world.node_of("later") == "n2"
+
+
+@pytest.mark.parametrize("mode", ["off", "close", "evict"])
+def test_a_loser_takes_the_devices_of_less_important_pods_on_another_node(mode):
+    world = Behind(*nodes("n1"), mode=mode)
+    world.queue("middle", 2, "m", 10)
+    world.show(*nodes("n2"))
+    world.queue("low", 4)
+    assert world.start("urgent", "w", 100, **on("n1"))
+    world.wait(100)
+    assert [world.node_of(f"low{number}") for number in range(4)] == [""] * 4
+    for name in ("middle0", "middle1"):
+        world.refuse_with(name, UNALLOCATED)
+    world.wait(12)
+    assert (world.node_of("middle0"), world.node_of("middle1"), world.evicted) == ("n2", "n2", [])
+
+
 def test_a_standby_keeps_the_loser_on_its_node():
     world = loser_beside_a_free_node()
     world.fail_over()
@@ -385,7 +424,7 @@ def test_giving_way_keeps_to_the_lock_limit(namespace, placed):
     assert (len(world.held()), bool(world.gave_way())) == (1, placed)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", first(12, range(300)))
 def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
     chance, names, pods = Random(seed), ("n1", "n2", "n3"), {}
     world = Behind(*nodes(*names), mode=("off", "close", "evict")[seed % 3], closed_share=1.0)
@@ -410,11 +449,11 @@ def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
         world.wait(12)
         assert all(world.node_of(pod) for pod in bound & pods.keys())
         planned = {plan.node for plan in world.engine.plans()}
-        for waiter in (pod for pod in pods if not world.node_of(pod) and not world.evicted):
+        kept = {one.owner.name: one.device[1] for one in world.engine.reservations(world.now)}
+        for waiter in (pod for pod in pods.keys() - kept if not world.node_of(pod) and not world.evicted):
             subnet, priority, slots = pods[waiter]
-            record = world.claims_of(waiter)[0]["metadata"].get("annotations")
-            for node in set(names) - planned if not record else ():
-                holders = (pod for pod in pods if world.node_of(pod) == node)
+            for node in set(names) - planned:
+                holders = (pod for pod in pods if (world.node_of(pod) or kept.get(pod)) == node)
                 stay = [pods[pod] for pod in holders if pod in bound or pods[pod][1] >= priority]
                 fits = all(one[0] == subnet for one in stay) and sum(one[2] for one in stay) + slots <= 4
                 assert not fits, (number, waiter, node)

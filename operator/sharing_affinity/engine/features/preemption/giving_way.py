@@ -7,18 +7,14 @@ write the claim before it binds a pod. Both writes are for one resourceVersion, 
 2. The devices are closed to lower priorities until the pod has them. That is not stored: a new leader decides
    by priority, and searches again.
 3. If kube-scheduler is faster, the pod searches again.
-
-kube-scheduler may have chosen the old node for a pod that gave way, and its requests may hang for minutes. It
-would then reserve any new allocation, and bind the pod to the old node. So the claim can only return to that
-node, until kube-scheduler has refused its pods: a pod is in one scheduling cycle at a time. The usual
-cool-down has to pass as well, because kube-scheduler may see the deallocation late. If no refusal comes, the
-claim can change its node after all, but without a guard (`needs_guard`).
+4. A pod that gave way cannot change its node for a while (:mod:`cool_downs`). It searches as if it could.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Hashable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from math import inf
@@ -32,6 +28,7 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption import unbound
+from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
 from sharing_affinity.engine.features.preemption.plans import rank
 from sharing_affinity.engine.features.preemption.unbound import Room
 from sharing_affinity.engine.placement.attempt import Attempt
@@ -53,8 +50,6 @@ DOUBLINGS: Final = 5
 """The pause after an attempt that has cost something in vain, and how often it doubles."""
 TRIES: Final = 3
 """Failed attempts after which plans no longer wait."""
-COOL_DOWNS: Final = 10
-"""The most cool-downs for which a claim waits for a refusal."""
 _WHY: Final = "a pod of higher priority needs the device"
 
 
@@ -87,7 +82,7 @@ class Precedence(Reservation):
 
 class GivingWay(Feature):
     def __init__(self, state: ClusterState, placer: Placer) -> None:
-        self._state, self._placer = state, placer
+        self._state, self._placer, self._cool_downs = state, placer, CoolDowns(state, placer)
         self.by_pod: dict[PodKey, Precedence] = {}
         self._queued: dict[PodKey, dict[str, list[Claim]] | None] = {}
         """The pods to search for, with the nodes that are left once the search has begun."""
@@ -98,7 +93,19 @@ class GivingWay(Feature):
 
     # --- searching ---
 
+    def likeness(self, pod: Pod) -> Hashable:
+        return pod.key if pod.key in self.by_pod or pod.key in self._cool_downs.kept else None
+
+    def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        found = self.by_pod.get(pod.key)
+        return replace(refusal, outlook=_outlook(found.room)) if found and found.devices else refusal
+
     def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        with suppress(NotReady):  # the pod has its next turn when its cool-down could end
+            if self._cool_downs.keep_place(pod, now):
+                if pod.key in self.by_pod:
+                    self._end(self.by_pod[pod.key])
+                return refusal
         if self._has_guards(now) and not (pod.group or pod.node_name):
             self._offer(pod)
         return refusal
@@ -124,7 +131,7 @@ class GivingWay(Feature):
                 state.pending.happened([hints.unlocked(device[0])])  # as good as clean for a higher priority
 
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
-        self._follow_cool_downs(now)
+        self._cool_downs.follow(now)
         self._review(now)
         while self._order and not self._state.holders.unextracted and more():
             key = (place := heapq.heappop(self._order))[2]
@@ -133,7 +140,8 @@ class GivingWay(Feature):
                 self._later[key] = pause
                 continue
             try:
-                left = self._placer.attempt(key, now, partial(self._step, left))
+                soon = key in self._state.pods and self._cool_downs.is_running_for(self._state.pods[key], now)
+                left = self._placer.attempt(key, now, partial(self._step, left), soon)
             except NotReady:
                 self._queued[key] = None
                 heapq.heappush(self._order, place)
@@ -144,7 +152,7 @@ class GivingWay(Feature):
 
     def _step(self, left: dict[str, list[Claim]] | None, attempt: Attempt) -> dict[str, list[Claim]]:
         """Try the next node. Returns the others."""
-        state, pod = self._state, attempt.pod
+        state, pod, now = self._state, attempt.pod, attempt.view.now
         if not (left := unbound.by_node(attempt) if left is None else left):
             return {}
         found = left.pop(name := next(iter(left)))
@@ -157,16 +165,16 @@ class GivingWay(Feature):
                 self._later[pod.key] = inf
             return left
         if room.holders:
-            self._begin(pod, room, attempt.now)
+            self._begin(pod, room, now)
         else:
-            self._later[pod.key] = self._fail(pod.key, attempt.now)  # it fits, unless its turn says otherwise
-            state.pending.put(pod)
+            self._later[pod.key] = self._fail(pod.key, now)  # it fits, unless its turn says otherwise
+        state.pending.put(pod)  # its answer has changed
         return {}
 
     def is_at_work_for(self, key: PodKey) -> bool:
         """Check whether a plan for a pod has to wait. After that, the pod is refused again."""
         is_paused = key in self._later and self._backoff[key].failures < TRIES
-        return key in self.by_pod or is_paused
+        return key in self.by_pod or key in self._cool_downs.kept or is_paused
 
     def is_searching_for(self, key: PodKey) -> bool:
         return key in self._queued
@@ -174,11 +182,11 @@ class GivingWay(Feature):
     def outlook(self, attempt: Attempt) -> Finding | None:
         """Say who gives way to a refused pod, or would. Raises `Abort` and `NotReady`."""
         if (found := self.by_pod.get(attempt.pod.key)) is not None and found.devices:
-            return Cause.AWAITS_UNBOUND(claims=len(found.held), node=found.room.node)
+            return _outlook(found.room)
         for name, claims in unbound.by_node(attempt).items() if not attempt.pod.group else ():
             node = self._state.nodes.get(name)
             if node is not None and (room := unbound.room_on(attempt, node, claims)) and room.holders:
-                return Cause.AWAITS_UNBOUND(claims=len(room.holders), node=name)
+                return _outlook(room)
         return None
 
     # --- taking ---
@@ -258,7 +266,8 @@ class GivingWay(Feature):
             self._later[key] = retry_at
 
     def placed(self, pod: Pod, now: float) -> None:
-        if self.by_pod and pod.key in self.by_pod:
+        self._cool_downs.release(pod.key)
+        if pod.key in self.by_pod:
             self._end(self.by_pod[pod.key])
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
@@ -272,25 +281,14 @@ class GivingWay(Feature):
         self._backoff.pop(before.key, None)
         self._later.pop(before.key, None)
 
-    def _follow_cool_downs(self, now: float) -> None:
-        """A cool-down is extended bit by bit. So it is over `soon`, and no plan is made because of it."""
-        state, length = self._state, self._state.options.cool_down
-        for uid, cleared in list(state.node_backoff.cleared.items()):
-            if (since := cleared.gave_way_at) is None or (key := state.open_records.get(uid)) is None:
-                continue
-            pods = state.waiting_pods(state.claims[key])
-            were_refused = all(pod.refusal and pod.refusal.no_node and not pod.nominated_node for pod in pods)
-            if were_refused and now >= since + length:
-                del state.node_backoff.cleared[uid]
-                state.pending.happened([hints.claim(*key)])
-            else:
-                until = min(now + length, since + COOL_DOWNS * length)
-                state.node_backoff.cleared[uid] = replace(cleared, until=until)
-
     def new_leader(self, now: float) -> None:
-        self._follow_cool_downs(now)
+        self._cool_downs.follow(now)
         for precedence in list(self.by_pod.values()):
             self._end(precedence)
 
     def is_busy(self) -> bool:
         return bool(self._order or self.by_pod or self._later)
+
+
+def _outlook(room: Room) -> Finding:
+    return Cause.AWAITS_UNBOUND(claims=len(room.holders), node=room.node)
