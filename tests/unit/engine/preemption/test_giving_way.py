@@ -449,11 +449,11 @@ def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
         world.wait(12)
         assert all(world.node_of(pod) for pod in bound & pods.keys())
         planned = {plan.node for plan in world.engine.plans()}
-        kept = {one.owner.name: one.device[1] for one in world.engine.reservations(world.now)}
-        for waiter in (pod for pod in pods.keys() - kept if not world.node_of(pod) and not world.evicted):
+        kept = {(one.owner.name, one.device[1]) for one in world.engine.reservations(world.now)}
+        for waiter in (pod for pod in pods.keys() - dict(kept) if not world.node_of(pod) and not world.evicted):
             subnet, priority, slots = pods[waiter]
             for node in set(names) - planned:
-                holders = (pod for pod in pods if (world.node_of(pod) or kept.get(pod)) == node)
+                holders = (pod for pod in pods if world.node_of(pod) == node or (pod, node) in kept)
                 stay = [pods[pod] for pod in holders if pod in bound or pods[pod][1] >= priority]
                 fits = all(one[0] == subnet for one in stay) and sum(one[2] for one in stay) + slots <= 4
                 assert not fits, (number, waiter, node)
