@@ -38,7 +38,7 @@ from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.types import Changes, Notice, PodKey, Release, Unplaced
+from sharing_affinity.engine.types import Changes, Notice, PodKey, Reason, Release, Unplaced
 from sharing_affinity.locks import DeviceId
 
 DEADLINE: Final = 30.0
@@ -136,6 +136,8 @@ class GivingWay(Feature):
         while self._order and not self._state.holders.unextracted and more():
             key = (place := heapq.heappop(self._order))[2]
             left = self._queued.pop(key)  # after an error, the pod waits for its next refusal
+            if key in self.by_pod:  # its plan has come first
+                continue
             if now < (pause := self._backoff[key].until):
                 self._later[key] = pause
                 continue
@@ -218,15 +220,14 @@ class GivingWay(Feature):
             return []
         self._review(now)
         state, found = self._state, []
-        for ordered, claim in (
-            (one.ordered, c) for one in self.by_pod.values() for c in self._remaining(one)
-        ):
-            meta, allocation = claim.meta, claim.allocation
-            if allocation is not None and now >= ordered.get(meta.uid, -inf) + REPEAT:
-                ordered[meta.uid] = now
-                identity = (*meta.key, meta.uid, meta.resource_version)
-                pods = {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
-                found.append(Release(*identity, _WHY, pods, node=allocation.node or ""))
+        for precedence in self.by_pod.values():
+            for claim in self._remaining(precedence):
+                meta, allocation = claim.meta, claim.allocation
+                if allocation is not None and now >= precedence.ordered.get(meta.uid, -inf) + REPEAT:
+                    precedence.ordered[meta.uid] = now
+                    identity = (*meta.key, meta.uid, meta.resource_version)
+                    pods = {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
+                    found.append(Release(*identity, _WHY, pods, node=allocation.node or ""))
         return found
 
     def _remaining(self, precedence: Precedence) -> list[Claim]:
@@ -238,12 +239,12 @@ class GivingWay(Feature):
     def _review(self, now: float) -> None:
         state = self._state
         for key, one in list(self.by_pod.items()):
-            claims = self._remaining(one)
+            claims, answer = self._remaining(one), state.pending.answer(key)
             # The lost write of a withdrawn allocation is settled in a moment.
             can_go = [claim for claim in claims if claim.allocation is not None]
             if len(unbound.yielding(state, can_go, one.waiter)) < len(can_go) or not (claims or one.devices):
                 self._end(one, retry_at=now)
-            elif now >= one.deadline or (one.is_free and state.pending.answer(key) is not None):
+            elif now >= one.deadline or (one.is_free and answer and answer.reason is Reason.NO_NODE):
                 self._end(one, retry_at=self._fail(key, now))
             elif not claims and not one.is_free:
                 one.is_free = True
