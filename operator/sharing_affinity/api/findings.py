@@ -495,7 +495,7 @@ class Cause(Enum):
     CANNOT_JUDGE = ("{problem}", "correct the claim or its DeviceClass", Actor.OWNER)
     REQUEST_POLICY = ("device {problem}", "ask for an amount that the device's policy allows", Actor.OWNER)
     GAVE_WAY = (
-        "node(s) were closed to the pod, because it has just given its devices to a more important pod",
+        "the pod has just given its devices to a more important pod, and cannot change its node yet",
         "wait until kube-scheduler has tried the pod again, and at least half a minute",
         Actor.NOBODY,
     )

@@ -257,8 +257,11 @@ def test_a_loser_takes_the_devices_of_less_important_pods_on_another_node(mode):
     world.show(*nodes("n2"))
     world.queue("low", 4)
     assert world.start("urgent", "w", 100, **on("n1"))
+    world.wait(4)
+    assert world.answers["middle0"].outlook is None
     world.wait(100)
     assert [world.node_of(f"low{number}") for number in range(4)] == [""] * 4
+    assert "1 node(s): the pod has just given its devices" in world.answers["middle0"].message
     for name in ("middle0", "middle1"):
         world.refuse_with(name, UNALLOCATED)
     world.wait(12)
@@ -450,7 +453,9 @@ def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
         assert all(world.node_of(pod) for pod in bound & pods.keys())
         planned = {plan.node for plan in world.engine.plans()}
         kept = {(one.owner.name, one.device[1]) for one in world.engine.reservations(world.now)}
-        for waiter in (pod for pod in pods.keys() - dict(kept) if not world.node_of(pod) and not world.evicted):
+        for waiter in (
+            pod for pod in pods.keys() - dict(kept) if not world.node_of(pod) and not world.evicted
+        ):
             subnet, priority, slots = pods[waiter]
             for node in set(names) - planned:
                 holders = (pod for pod in pods if world.node_of(pod) == node or (pod, node) in kept)

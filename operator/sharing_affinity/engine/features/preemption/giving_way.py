@@ -98,7 +98,9 @@ class GivingWay(Feature):
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         found = self.by_pod.get(pod.key)
-        return replace(refusal, outlook=_outlook(found.room)) if found and found.devices else refusal
+        if found is None or not (found.devices and self._remaining(found)):
+            return refusal
+        return replace(refusal, outlook=_outlook(found.room))
 
     def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         with suppress(NotReady):  # the pod has its next turn when its cool-down could end
