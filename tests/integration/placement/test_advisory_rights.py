@@ -73,6 +73,5 @@ def test_the_operator_allocates_and_follows_its_rights(own_control_plane, back_a
         answer = explain(person)  # the last one may have listed some kinds with the old rights
         assert (answer["node"], answer["reported"]) == (None, True)
         assert "no available PersistentVolume" in answer["message"]
-        assert {entry["kind"] for entry in answer["unseen"]} == {kind.kind for kind in ADVISORY} - {
-            "PodGroup"
-        }
+        needed = {kind.kind for kind in ADVISORY} - {"PodGroup", "PriorityClass"}
+        assert {entry["kind"] for entry in answer["unseen"]} == needed
