@@ -114,13 +114,14 @@ def test_the_end_of_the_last_running_holder_lets_the_others_give_way():
     assert world.devices("urgent")
 
 
-def test_the_pod_searches_again_if_kube_scheduler_is_faster():
+@pytest.mark.parametrize("step", ["reserve", "schedule"])
+def test_the_pod_searches_again_if_kube_scheduler_is_faster(step):
     world = Behind(*nodes("n1", "n2"), mode="evict")
     world.queue("old", 4, **on("n1"))
     world.queue("young", 4, **on("n2"))
     world.releasing = False
     assert not world.start("urgent", "w", 100)
-    world.schedule("young0")
+    getattr(world, step)("young0")
     world.releasing = True
     world.run()
     assert (world.node_of("urgent"), world.evicted) == ("n1", [])
