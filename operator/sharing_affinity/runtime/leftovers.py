@@ -28,7 +28,7 @@ from sharing_affinity.api.taints import parse_taint_rule
 from sharing_affinity.engine import Release
 from sharing_affinity.runtime.drain.holders import claim_names
 from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.runtime.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import (
     CLAIMS,
@@ -52,7 +52,6 @@ from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.writes import policy_parameter
 from sharing_affinity.runtime.writes.writer import Writer
 
-STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 LEASE = "sharing-affinity-operator"
 PREFIX = f"{names.GROUP}/"
 _DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, CONFIG_MAPS, LEASES, PODS, TEMPLATES, MUTATING_BINDINGS)

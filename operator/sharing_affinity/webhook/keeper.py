@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import structlog
 
-from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.runtime.kube.client import STRATEGIC_PATCH, Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import Kind
 from sharing_affinity.webhook import certificates
@@ -29,7 +29,6 @@ SECRETS: Final = Kind("Secret", "v1", "secrets", namespaced=True)
 CONFIGURATIONS: Final = Kind(
     "ValidatingWebhookConfiguration", "admissionregistration.k8s.io/v1", "validatingwebhookconfigurations"
 )
-STRATEGIC: Final = "application/strategic-merge-patch+json"
 
 log = structlog.get_logger("certificates")
 
@@ -122,7 +121,7 @@ class Keeper:
                 self._configuration,
                 params={"fieldManager": "sharing-affinity-webhook"},
                 body={"webhooks": stale},
-                content_type=STRATEGIC,
+                content_type=STRATEGIC_PATCH,
             )
 
 

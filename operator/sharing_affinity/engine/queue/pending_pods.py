@@ -355,9 +355,7 @@ class PendingPods:
 
     def unanswered(self) -> Iterator[PodKey]:
         """The pods that are new, or wait for an evaluation."""
-        evaluating = (
-            keys for answer, keys, _ in self.refused() if answer.reason is Reason.EXTRACTION_PENDING
-        )
+        evaluating = (keys for answer, keys, _ in self.refused() if _awaits_evaluation(answer))
         return chain(self._new, *evaluating)
 
     def undecided_since(self) -> str | None:

@@ -13,10 +13,9 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId
-
-ClaimKey = tuple[str, str]
 
 
 class Stuck(NamedTuple):

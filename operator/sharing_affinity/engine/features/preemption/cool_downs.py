@@ -17,9 +17,9 @@ from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.features.preemption.plans import rank
+from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_choice import best_fitting
 from sharing_affinity.engine.placement.node_order import choose
@@ -47,7 +47,7 @@ class KeptShares(Reservation):
         self.devices = tuple(dict.fromkeys(device for device, _ in holds))
 
     def finding(self) -> Finding:
-        return Cause.KEPT_OUT(values=f"pod {self.owner.namespace}/{self.owner.name} waits for it")
+        return awaited_by(self.owner)
 
     def counts_for(self, view: View) -> bool:
         return self._rank < rank(view.pod)

@@ -29,7 +29,7 @@ from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption import unbound
 from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
-from sharing_affinity.engine.features.preemption.plans import rank
+from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
 from sharing_affinity.engine.features.preemption.unbound import Room
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
@@ -71,7 +71,7 @@ class Precedence(Reservation):
         self.devices = self.room.devices
 
     def finding(self) -> Finding:
-        return Cause.KEPT_OUT(values=f"pod {'/'.join(self.waiter.key)} waits for it")
+        return awaited_by(self.owner)
 
     def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         return self.counts_for(view)

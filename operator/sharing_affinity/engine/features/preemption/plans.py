@@ -50,6 +50,11 @@ def rank(pod: Pod) -> tuple[int, str, PodKey]:
     return -pod.priority, pod.meta.created, pod.key
 
 
+def awaited_by(pod: Ref) -> Finding:
+    """Return the reason for the other pods while a device is reserved for a waiting pod."""
+    return Cause.KEPT_OUT(values=f"pod {pod.namespace}/{pod.name} waits for it")
+
+
 @dataclass(eq=False)
 class Plan(Reservation):
     """``content`` is what the waiter's condition has to store. A new leader finds the rest out again."""
@@ -107,7 +112,7 @@ class Plan(Reservation):
         self.problem = problem
 
     def finding(self) -> Finding:
-        return Cause.KEPT_OUT(values=f"pod {'/'.join(self.waiter.key)} waits for it")
+        return awaited_by(self.owner)
 
     def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         state, pod = self.plans.state, view.pod

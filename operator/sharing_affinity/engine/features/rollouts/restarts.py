@@ -27,6 +27,7 @@ from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import RECHECK, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -127,7 +128,7 @@ class KeptDevice(Reservation):
         taken = sum(map(self._is_unbound_successor, occupancy.holds))
         holds = (hold for share in free[taken:] for hold in share.holds if hold.share_id)
         # The next pods may have the setting that the device has got since.
-        return [replace(hold, uid="kept", keys=occupancy.keys) for hold in holds]
+        return [replace(hold, uid=KEPT, keys=occupancy.keys) for hold in holds]
 
     def _is_unbound_successor(self, hold: Hold) -> bool:
         keys = self._state.pods_of_claim.get((hold.namespace, hold.claim), ())
