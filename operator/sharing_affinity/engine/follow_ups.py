@@ -12,7 +12,7 @@ preempt, or after some time without a nomination. The pod that the guard stands 
 
 In a cluster with PriorityClasses, and while kube-scheduler is behind, every pod outside a PodGroup gets a
 guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler has
-tried the allocation in vain.
+failed to use the allocation.
 
 **Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
 (`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
@@ -166,8 +166,8 @@ class FollowUps:
 
 
 def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bool:
-    """Whether kube-scheduler has to refuse the pod once without clearing the allocation, or has to ask
-    before it binds the pod.
+    """Whether kube-scheduler has to refuse the pod once without clearing the allocation, or has to write
+    the claim before it binds the pod.
 
     After a clear, this refusal makes sure that the next ones differ from those in its cache.
     """

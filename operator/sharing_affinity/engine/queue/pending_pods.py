@@ -21,9 +21,10 @@ Rules:
 7. The pod that was tried is told each answer. The others of its group are told less and less often, because
    numbers of nodes change all the time. Free amounts alone change an answer only every five minutes.
 8. A new leader needs long to try thousands of pods. After a moment, pods that have come since its start get
-   every second turn of the new pods. For some seconds, that does not take them past a higher priority.
+   every second turn of the new pods. In the first five seconds, they overtake no pod of higher priority.
 9. A pod can be given an earlier age (`backdate`). All turns can be held back for a moment to find that out.
-10. During those seconds, a pod that the leader has found keeps its turn while it waits for an evaluation.
+10. In its first five seconds, a new leader holds back all turns while a pod that it has found waits for an
+    evaluation, for at most a second each.
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
