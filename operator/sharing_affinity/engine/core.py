@@ -31,7 +31,6 @@ from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.outlook import describe
 from sharing_affinity.engine.features.repacking.feature import Repacking
-from sharing_affinity.engine.features.rollouts import costs
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.placement.hidden import hidden_device
@@ -397,7 +396,7 @@ class Engine:
 
     def missing_costs(self, owner_uid: str) -> list[tuple[Pod, int]]:
         """The deletion costs to write to the pods of a controller."""
-        return costs.due(self._state, owner_uid)
+        return self._rollouts.costs.due(owner_uid)
 
     def stop_keeping(self) -> bool:
         """Keep no device for successors any longer, for callers whose time stands still. False: none was."""

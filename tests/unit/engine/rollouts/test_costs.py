@@ -64,3 +64,46 @@ def test_pods_without_the_annotation_and_members_of_a_statefulset_get_none():
     world = world_with("StatefulSet", n1=2)
     annotate(world, 0, 1)
     assert write(world) == {}
+
+
+def write_all(world):
+    """Store the costs of one controller after the other, as the operator does. Returns them by pod."""
+    written = {}
+    for owner in tuple(world.engine.workloads.objects.lacking_costs):
+        for pod, cost in world.engine.missing_costs(owner):
+            world.change(pod.key, "metadata", annotations=BY_DEVICE | {DELETION_COST: str(cost)})
+            written[pod.meta.name] = cost
+    return written
+
+
+def arrive(world, *places):
+    costs = {}
+    for name, node in places:
+        assert world.replica(name, "a", node=node, annotations=BY_DEVICE)
+        costs |= write_all(world)
+    return costs
+
+
+def test_workloads_that_came_in_opposite_orders_leave_in_the_same_order():
+    costs = arrive(world_with(), ("web-1", "n1"), ("api-2", "n2"), ("web-2", "n2"), ("api-1", "n1"))
+    assert costs == {"web-1": -1, "api-1": -1, "web-2": -2, "api-2": -2}
+
+
+def test_the_cost_of_an_emptied_device_is_used_again():
+    world = world_with()
+    arrive(world, ("web-1", "n1"), ("api-2", "n2"))
+    world.end("web-1")
+    assert arrive(world, ("db-3", "n3")) == {"db-3": -1}
+
+
+def test_no_two_devices_of_a_workload_get_one_cost_from_the_pods_of_an_earlier_version():
+    world = world_with()
+    for name, node in (("web-1", "n1"), ("api-2", "n2")):
+        world.replica(name, "a", node=node, annotations=BY_DEVICE | {DELETION_COST: "-1"})
+    assert arrive(world, ("web-2", "n2")) == {"web-2": -2}
+
+
+def test_costs_begin_again_at_the_end_of_their_range():
+    world = world_with()
+    world.replica("web-1", "a", node="n1", annotations=BY_DEVICE | {DELETION_COST: "-999999"})
+    assert arrive(world, ("web-2", "n2")) == {"web-2": -1}

@@ -1,13 +1,16 @@
 """Gives the pods of each device one deletion cost, so that their ReplicaSet empties device after device.
 
-A pod takes the cost of its siblings on the device. A device without one gets a cost below all others, so no
-cost has to be written twice, and the device that was filled last is emptied first.
+A pod takes the cost of its siblings on the device, or else that of other workloads there. So workloads leave
+the devices that they share in the same order. A device without a cost gets one that no other device has,
+below those of the ReplicaSet. So no cost has to be written twice, and the device that was filled last is
+emptied first.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from itertools import chain
 from typing import Final
 
 from sharing_affinity.api import Pod
@@ -20,41 +23,69 @@ _LOWEST: Final = -1_000_000
 """A cost below this is somebody's wish that the pod goes first. New costs stay above it."""
 
 
-def due(state: ClusterState, owner_uid: str) -> list[tuple[Pod, int]]:
-    """The costs to write for a controller. Without any, it is not asked for again until a pod changes."""
-    costs = _missing(state, state.workload_objects.owned_by(owner_uid))
-    if not costs:
-        state.workload_objects.lacking_costs.pop(owner_uid, None)
-    return [(state.pods[key], cost) for key, cost in costs.items()]
+class Costs:
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._in_use: Counter[int] = Counter()
+
+    def follow(self, before: Pod | None, pod: Pod | None) -> None:
+        if before is not None and (cost := before.replica.cost) is not None:
+            self._in_use[cost] -= 1
+            if self._in_use[cost] <= 0:
+                del self._in_use[cost]
+        if pod is not None and (cost := pod.replica.cost) is not None:
+            self._in_use[cost] += 1
+
+    def due(self, owner_uid: str) -> list[tuple[Pod, int]]:
+        """The costs to write for a controller. Without any, it is not asked for again until a pod changes."""
+        state = self._state
+        costs = self._missing(state.workload_objects.owned_by(owner_uid))
+        if not costs:
+            state.workload_objects.lacking_costs.pop(owner_uid, None)
+        return [(state.pods[key], cost) for key, cost in costs.items()]
+
+    def _missing(self, pods: Iterable[Pod]) -> dict[PodKey, int]:
+        """The costs for those pods of one ReplicaSet that ask for one, and have none."""
+        state = self._state
+        groups: dict[DeviceId, list[Pod]] = defaultdict(list)
+        for pod in pods:
+            if not (pod.meta.deleting or pod.finished) and (device := device_of(state, pod)) is not None:
+                groups[device].append(pod)
+        stated = {device: _common_cost(group) for device, group in groups.items()}
+        own = set(stated.values())
+        for device in [device for device, cost in stated.items() if cost is None]:
+            # Costs that an earlier version wrote are unique only within their ReplicaSet.
+            if (cost := cost_of(state, device)) not in own:
+                stated[device] = cost
+                own.add(cost)
+        lowest = min([0, *filter(None, own)])
+        unused = (
+            n for n in chain(range(lowest - 1, _LOWEST, -1), range(-1, lowest, -1)) if not self._in_use[n]
+        )
+
+        def leaves_late(device: DeviceId) -> tuple[bool, int, DeviceId]:
+            claims = {claim.meta.uid for pod in groups[device] for claim in state.claims_of(pod)}
+            shared = any(hold.uid not in claims for hold in state.ledger.occupancy(device).holds)
+            return shared, len(groups[device]), device
+
+        found: dict[PodKey, int] = {}
+        for device in sorted(groups, key=leaves_late, reverse=True):
+            if lacking := [pod.key for pod in groups[device] if lacks_cost(pod)]:
+                found |= dict.fromkeys(lacking, stated[device] or next(unused))
+        return found
 
 
-def _missing(state: ClusterState, pods: Iterable[Pod]) -> dict[PodKey, int]:
-    """The costs for those pods of one ReplicaSet that ask for one, and have none."""
-    groups: dict[DeviceId, list[Pod]] = defaultdict(list)
-    for pod in pods:
-        if not (pod.meta.deleting or pod.finished) and (device := _device_of(state, pod)) is not None:
-            groups[device].append(pod)
-    stated = {device: _common_cost(group) for device, group in groups.items()}
-    lowest = min([0, *(cost for cost in stated.values() if cost is not None)])
-
-    def leaves_late(device: DeviceId) -> tuple[bool, int, DeviceId]:
-        own = {claim.meta.uid for pod in groups[device] for claim in state.claims_of(pod)}
-        shared = any(hold.uid not in own for hold in state.ledger.occupancy(device).holds)
-        return shared, len(groups[device]), device
-
-    found: dict[PodKey, int] = {}
-    for device in sorted(groups, key=leaves_late, reverse=True):
-        if lacking := [pod.key for pod in groups[device] if lacks_cost(pod)]:
-            if (cost := stated[device]) is None:
-                cost = lowest = lowest - 1
-            found |= dict.fromkeys(lacking, cost)
-    return found
-
-
-def _device_of(state: ClusterState, pod: Pod) -> DeviceId | None:
-    """The first device with a lock, or else the first device."""
+def device_of(state: ClusterState, pod: Pod) -> DeviceId | None:
+    """The device that counts for a pod: the first one with a lock, or else the first one."""
     holds = [held for claim in state.claims_of(pod) for held in state.ledger.holds_of(claim.meta.uid)]
     return min(holds, key=lambda held: not held[1].keys)[0] if holds else None
+
+
+def cost_of(state: ClusterState, device: DeviceId) -> int | None:
+    """The cost that the pods of any workload have got for a device."""
+    claims = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(device).holds)
+    pods = (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ()))
+    return _common_cost(pod for pod in pods if pod.replica.by_device and device_of(state, pod) == device)
 
 
 def _common_cost(pods: Iterable[Pod]) -> int | None:

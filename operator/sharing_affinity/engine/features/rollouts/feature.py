@@ -9,6 +9,7 @@ from math import inf
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.rollouts.backlog import YOUNG, Backlog
+from sharing_affinity.engine.features.rollouts.costs import Costs
 from sharing_affinity.engine.features.rollouts.restarts import Restarts
 from sharing_affinity.engine.features.rollouts.stalls import Stalls
 from sharing_affinity.engine.placement.placer import Placer
@@ -21,6 +22,7 @@ class Rollouts(Feature):
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._objects, self._backlog = state.workload_objects, Backlog(state)
         self.restarts, self.stalls = Restarts(state), Stalls(state, placer)
+        self.costs = Costs(state)
         self._watching_since = inf
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
@@ -29,6 +31,7 @@ class Rollouts(Feature):
         if self.restarts.by_workload:
             self.restarts.sweep(now)  # a standby has no spare time
         self.restarts.follow(before, pod, now)
+        self.costs.follow(before, pod)
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
         self.restarts.releasing(claim, now)
