@@ -154,6 +154,11 @@ class Pod:
     def finished(self) -> bool:
         return self.phase in ("Succeeded", "Failed")
 
+    @property
+    def ends_by_itself(self) -> bool:
+        """Whether waiting for its end makes sense. In a file, the pod of a Job may lack the restartPolicy."""
+        return self.ends or self.controller.startswith("Job/")
+
 
 _new_pod: Final = constructor(Pod)
 _new_claim: Final = constructor(PodClaim)

@@ -170,3 +170,20 @@ def test_error_in_a_shared_part_names_pod_and_field(spec, path):
     with pytest.raises(BadObject) as caught:
         pod(**spec)
     assert (caught.value.name, caught.value.path) == ("p", path)
+
+
+@pytest.mark.parametrize(
+    ("spec", "kind", "ends"),
+    [
+        ({}, "ReplicaSet", False),
+        ({"restartPolicy": "Always"}, "CloneSet", False),
+        ({"restartPolicy": "Never"}, "Workflow", True),
+        ({"restartPolicy": "OnFailure"}, "Workflow", True),
+        ({"activeDeadlineSeconds": 60}, "CloneSet", True),
+        ({}, "Job", True),
+    ],
+)
+def test_pod_ends_by_itself(spec, kind, ends):
+    raw = objects.pod("p", **spec)
+    raw["metadata"]["ownerReferences"] = [{"kind": kind, "name": "a", "controller": True}]
+    assert parse_pod(raw).ends_by_itself is ends
