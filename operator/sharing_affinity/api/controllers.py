@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import hashlib
 import json
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.pods import Pod, forbids_moves, parse_pod
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.replicas import read_replica
+from sharing_affinity.api.shares import parse_share
+from sharing_affinity.api.stateful_sets import StatefulUpdate, read_stateful_update
 
 VERSIONS: Final = {
     **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"), "apps/v1"),
@@ -58,6 +60,13 @@ class Controller:
     paused: bool = False
     changed: bool = False
     """Whether its spec has changed since it was created."""
+    parallel: bool = False
+    """Whether a StatefulSet makes pods without waiting for lower ordinals."""
+    stateful: StatefulUpdate | None = None
+
+    def max_unavailable(self, version: KubernetesVersion) -> int | None:
+        """Return a StatefulSet's limit, or None if the field has no effect and pods go one at a time."""
+        return self.stateful.max_unavailable(version) if self.stateful else None
 
 
 def controller_of(pod: Pod) -> Ref | None:
@@ -83,7 +92,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     strategy, generation = spec.obj("strategy"), metadata.integer("generation")
     rolls = kind == "Deployment" and strategy.text("type") != "Recreate" and not spec.flag("paused")
     update = spec.obj("updateStrategy")
-    partition = update.obj("rollingUpdate").integer("partition") + spec.obj("ordinals").integer("start")
+    stateful = read_stateful_update(spec) if kind == "StatefulSet" else None
     return Controller(
         meta=meta,
         kind=kind,
@@ -95,10 +104,13 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         observed=root.obj("status").integer("observedGeneration", generation) >= generation,
         min_ready=spec.integer("minReadySeconds"),
         min_available=replicas - rolling_bounds(strategy, replicas)[1] if rolls else None,
-        rolls=rolls or (kind in ("StatefulSet", "DaemonSet") and update.text("type") != "OnDelete"),
-        partition=partition,
+        rolls=rolls
+        or (kind in ("StatefulSet", "DaemonSet") and update.text("type") in ("", "RollingUpdate")),
+        partition=stateful.ordinals.start + stateful.partition if stateful else 0,
         paused=spec.flag("paused"),
         changed=generation > 1,
+        parallel=stateful is not None and stateful.parallel,
+        stateful=stateful,
     )
 
 
@@ -118,12 +130,7 @@ def rolling_bounds(strategy: Reader, replicas: int) -> tuple[int, int]:
 
 def read_share(update: Reader, key: str, default: int | str, total: int, *, round_up: bool) -> int:
     """Read a number of pods, or a percentage of ``total``."""
-    value = update.data[key] if update.has(key) else default
-    if isinstance(value, str) and re.fullmatch(r"[0-9]{1,9}%", value):
-        return (int(value[:-1]) * total + (99 if round_up else 0)) // 100
-    if type(value) is not int or value < 0:
-        raise update.fail(key, "must be a number of pods, or a percentage such as 25%")
-    return value
+    return parse_share(update, key, default).of(total, round_up=round_up)
 
 
 def _pod(template: Reader, meta: ObjectMeta) -> Pod:
