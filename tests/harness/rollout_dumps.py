@@ -37,7 +37,7 @@ class Dump:
                 {"apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": True}
             ]
             subnet = "B" if revision == "new" else "A"
-            spec = workload("Job", "w", subnet.lower())["spec"]["template"]["spec"]
+            spec = workload(self._kind, "w", subnet.lower())["spec"]["template"]["spec"]
             status = {
                 "phase": "Running" if node else "Pending",
                 "conditions": [{"type": "Ready", "status": str(ready and bool(node))}],

@@ -3,6 +3,7 @@
 from harness import objects as o
 from harness.apps import workload
 from harness.preempting import Preempting
+from harness.rollout_dumps import rolling
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.api.reader import format_time
 
@@ -19,6 +20,32 @@ def nodes(*names, devices=("eth1",), slots="4"):
             o.device_slice([o.device(one, slots) for one in devices], pool=name),
         )
     ]
+
+
+def remedies(world, pod="web-new"):
+    """Wait for the verdict, on which the operator and `explain` have to agree. Returns its remedies."""
+    world.wait(6)
+    stall = world.answers[pod].stall
+    assert world.engine.explain(("default", pod), world.now).stall == stall
+    return stall and stall.advice.split(", or ")
+
+
+def down(remedy, replicas):
+    return f"{remedy} (up to {replicas} replica(s) down)"
+
+
+def unavailable(number):
+    return down(f"set maxUnavailable to {number}", number)
+
+
+def recreate(replicas):
+    return down("use the strategy Recreate", replicas)
+
+
+def annotate(*deployments):
+    names = " and ".join(f"Deployment {name}" for name in deployments)
+    first = f"annotate the pods of {names} with {DELETE_BY_DEVICE_ANNOTATION}=true"
+    return f"{first}; once they have a deletion cost, "
 
 
 class WithWorkloads:
@@ -57,3 +84,13 @@ class WithWorkloads:
 class Rolling(WithWorkloads, Preempting):
     def __init__(self, *raws, mode="off", **options):
         super().__init__(mode, *(raws or nodes("n1")), scoring=True, **options)
+
+
+def full(count=1, *, each=4, mode="off", **spec):
+    """A Deployment has pods on all devices, and a new pod waits."""
+    names = [f"n{number}" for number in range(count)]
+    world = Rolling(*nodes(*names), mode=mode)
+    world.declare("Deployment", **{"replicas": count * each, "strategy": rolling(1, 0), **spec})
+    world.fill("a", **dict.fromkeys(names, each))
+    assert not world.replica("web-new", "b")
+    return world

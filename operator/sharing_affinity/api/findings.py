@@ -367,13 +367,29 @@ class Cause(Enum):
     )
     STALLED = (
         "the rollout of {kind} {name} cannot finish: no new pod fits, and its strategy removes no further "
-        "old pod before a new one runs",
+        "old pod before a new one runs{others}",
         "{remedies}",
         Actor.OWNER,
     )
     PAUSED_ROLLOUT = (
         "the rollout of Deployment {name} is paused, and no new pod fits beside its old pods",
         "run 'kubectl rollout resume deployment/{name}'",
+        Actor.OWNER,
+    )
+    OWN_OLD_PODS = (
+        "no new pod of {workload} fits beside its {pods} old pod(s), and the operator does not know when its "
+        "rollout removes them",
+        "if they stay until a new pod runs, add {devices} clean device(s)",
+        Actor.OWNER,
+    )
+    OTHER_ROLLOUT = (
+        "old pods of {workload} are in the way, and its rollout is under way",
+        "wait until it has finished",
+        Actor.NOBODY,
+    )
+    OTHER_STALLED = (
+        "old pods of {workload} are in the way, and its rollout cannot finish",
+        "run `kubectl sharing-affinity explain {name}` for the remedies",
         Actor.OWNER,
     )
     ROOM_KEPT = (

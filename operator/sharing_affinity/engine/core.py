@@ -241,9 +241,7 @@ class Engine:
             with suppress(NotReady):
                 if outlook := self._placer.attempt(pod, now, self._giving_way.outlook):
                     return replace(decision, outlook=outlook, stall=None)
-                if (workload := stalls.rolling(self._state.pods[pod])) and (
-                    stall := stalls.judge(workload, now)
-                ):
+                if stall := stalls.judge(self._state.pods[pod], now):
                     return replace(decision, stall=stall, outlook=None)
                 return replace(decision, advice=admission.attempt(pod, now, partial(advice, admission)))
         return decision

@@ -6,7 +6,7 @@ feature acts on decisions only through its reservations (:mod:`reservations`).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.types import Changes, Unplaced
@@ -36,6 +36,13 @@ class Feature:
     def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         """Follow a pod that found no node in its turn. The result may have further hints, or a retry time."""
         return refusal
+
+    def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        """Check whether the feature is getting room for one of these equal pods, which found no node.
+
+        If one of them ``is_new``, it is enough that the feature may still decide to.
+        """
+        return False
 
     def placed(self, pod: Pod, now: float) -> None:
         """Follow a pod that has got its devices in its turn."""

@@ -304,7 +304,7 @@ class Unplaced:
     advice: Finding | None = None
     """Only from :meth:`Engine.explain`: the setting of the operator that would help."""
     stall: Finding | None = None
-    """Why the pod's rollout cannot finish. Its remedies replace all other advice."""
+    """Which rollout the pod waits for, often its own. The advice replaces all other advice."""
     corrections: tuple[Correction, ...] = ()
     """What the pod's owner can change in its claims."""
 

@@ -5,12 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.relocation import loose_among
-from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.inspection.simulation import Simulation
 
@@ -32,16 +29,16 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
     holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
     pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
-    # The strategy of a rollout decides whether it can finish.
-    pods += (pod for key in simulation.pods if _rolls(reader.objects, pod := simulation.every_pod[key]))
+    # Whether a rollout can finish depends on its strategy, and on those of other rollouts.
+    objects = reader.objects
+    if {one.namespace for one in objects.rolling()} & {key[0] for key in simulation.pods}:
+        pods += (pod for one in objects.rolling() for pod in objects.pods_of(one))
+    ending = (pod for pod in simulation.every_pod.values() if pod.meta.deleting)
+    pods += (pod for pod in ending if pod.controller.startswith("StatefulSet/"))  # it may be scaling down
     refs = [*reader.objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
     answers = await workloads.read(client, refs)
     reader.objects.note(answers, float("inf"))  # a command reads once
     return workloads.unread(answers)
-
-
-def _rolls(objects: WorkloadObjects, pod: Pod) -> bool:
-    return (workload := workload_of(pod)) is not None and objects.has_revisions(workload)
 
 
 def missing(simulation: Simulation) -> Iterator[str]:

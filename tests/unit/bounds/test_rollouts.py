@@ -4,8 +4,9 @@ import pytest
 from harness import objects as o
 from harness.bounds import Bounded, bounded
 from harness.rollout_dumps import rolling
+from harness.rollouts import recreate, unavailable
 
-STRATEGIES = ["set maxUnavailable to 3", "use the strategy Recreate"]
+STRATEGIES = [unavailable(3), recreate(3)]
 
 
 def raised(limit):
@@ -15,13 +16,13 @@ def raised(limit):
 @pytest.mark.parametrize(
     ("nodes", "limit", "other", "remedies"),
     [
-        (2, 1, "", [*STRATEGIES, raised(2)]),
-        (1, 1, "", [*STRATEGIES, f"add 1 clean device(s) and {raised(2)}"]),
-        (1, 2, "", [*STRATEGIES, "add 1 clean device(s)"]),
+        (2, 1, "", [raised(2), *STRATEGIES]),
+        (1, 1, "", [f"add 1 clean device(s) and {raised(2)}", *STRATEGIES]),
+        (1, 2, "", ["add 1 clean device(s)", *STRATEGIES]),
         (2, 0, "", [raised(2)]),
         (2, 1, "a", [raised(2)]),
-        (3, 1, "c", [*STRATEGIES, raised(3)]),
-        (2, 1, "c", [*STRATEGIES, f"add 2 clean device(s) and {raised(3)}"]),
+        (3, 1, "c", [raised(3), *STRATEGIES]),
+        (2, 1, "c", [f"add 2 clean device(s) and {raised(3)}", *STRATEGIES]),
     ],
 )
 def test_only_what_helps_is_named(nodes, limit, other, remedies):

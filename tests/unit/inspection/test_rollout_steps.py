@@ -4,6 +4,9 @@ import pytest
 from harness import objects as o
 from harness.apps import template, workload
 from harness.rollout_dumps import Dump, rolling
+from harness.rollouts import annotate, unavailable
+
+from sharing_affinity.api.replicas import DELETION_COST
 
 
 @pytest.mark.parametrize("strategy", [{"type": "Recreate"}, rolling(0, "100%")])
@@ -120,8 +123,11 @@ def test_the_pods_of_a_stopped_rollout_are_told_a_remedy_that_ends_it(cli):
     dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 4).run("n2/a", 4)
     manifest = workload("Deployment", "w", "b", replicas=8)
     _, out, _ = cli.run("simulate", "-o", "json", "-f", dump.file(manifest))
-    assert "set maxUnavailable to 7, or use the strategy Recreate" in out
-    assert dump.apply(strategy=rolling(0, 7)) == ""
+    assert f"{annotate('w')}add 1 clean device(s), or {unavailable(4)}" in out
+    for raw in dump.objects:
+        if raw["kind"] == "Pod":  # as the operator would write them
+            raw["metadata"]["annotations"] = {DELETION_COST: f"-{raw['spec']['nodeName'][1]}"}
+    assert dump.apply(strategy=rolling(0, 4)) == ""
 
 
 def test_recreate_keeps_the_device_from_a_waiting_pod(cli):

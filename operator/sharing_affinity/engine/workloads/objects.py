@@ -99,6 +99,10 @@ class WorkloadObjects:
         """Whether its pods are of more than one revision."""
         return len(self._revisions.get(workload, ())) > 1
 
+    def rolling(self) -> list[Ref]:
+        """The workloads with pods of more than one revision."""
+        return sorted(workload for workload, revisions in self._revisions.items() if len(revisions) > 1)
+
     def controller(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
         """A controller as far as it is known, and whether a read ``since`` a time has to be awaited."""
         view = self.views.get(ref)

@@ -35,7 +35,7 @@ def test_each_step_plays_few_pods(monkeypatch):
         arrivals.clear()
         one_step(world)
     world.run()
-    assert world.answers["web-new"].stall.advice.startswith("set maxUnavailable to 91,")
+    assert "add 1 clean device(s), or set maxUnavailable to 4 " in world.answers["web-new"].stall.advice
 
 
 @pytest.mark.parametrize("spec", [{}, {"topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}])

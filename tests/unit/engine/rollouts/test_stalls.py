@@ -3,39 +3,29 @@ tests/integration/histories/test_rollout_histories.py."""
 
 import pytest
 from harness import objects as o
-from harness.node_groups import Scaling, node_group
 from harness.placements import Zones
 from harness.rollout_dumps import rolling
-from harness.rollouts import BY_DEVICE, Rolling, WithWorkloads, nodes
+from harness.rollouts import (
+    BY_DEVICE,
+    Rolling,
+    annotate,
+    down,
+    full,
+    nodes,
+    recreate,
+    remedies,
+    unavailable,
+)
 
 from sharing_affinity.api.replicas import DELETION_COST
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.what_if import WhatIf
 
-RECREATE = "use the strategy Recreate"
-
-
-def remedies(world, pod="web-new"):
-    world.wait(6)
-    stall = world.answers[pod].stall
-    assert world.engine.explain(("default", pod), world.now).stall == stall
-    return stall and stall.advice.split(", or ")
-
-
-def full(count=1, *, each=4, mode="off", **spec):
-    """A Deployment has pods on all devices, and a new pod waits."""
-    names = [f"n{number}" for number in range(count)]
-    world = Rolling(*nodes(*names), mode=mode)
-    world.declare("Deployment", **{"replicas": count * each, "strategy": rolling(1, 0), **spec})
-    world.fill("a", **dict.fromkeys(names, each))
-    assert not world.replica("web-new", "b")
-    return world
-
 
 def test_the_message_names_the_workload_and_gives_no_other_advice():
     world = full(each=3, mode="close")
-    assert remedies(world) == ["set maxUnavailable to 3", RECREATE, "add 1 clean device(s)"]
+    assert remedies(world) == ["add 1 clean device(s)", unavailable(3), recreate(3)]
     message = world.answers["web-new"].message
     assert message.startswith("the rollout of Deployment web cannot finish: ")
     assert "wait" not in message.lower()
@@ -65,11 +55,22 @@ def test_the_devices_that_other_pending_pods_would_take_are_counted():
         world.start(f"waiter-{number}", "w")
     world.start("misfit", "w", slots="5")
     world.wait(24)
-    assert remedies(world)[-1] == "add 3 clean device(s)"
+    assert remedies(world)[0] == "add 3 clean device(s)"
 
 
-def test_without_costs_the_numbers_hold_for_the_worst_order():
-    assert remedies(full(4)) == ["set maxUnavailable to 13", RECREATE, "add 3 clean device(s)"]
+def test_without_costs_the_annotation_comes_first():
+    assert remedies(full(4)) == [f"{annotate('web')}add 1 clean device(s)", unavailable(4), recreate(16)]
+
+
+def test_with_equal_costs_the_numbers_hold_for_the_worst_order():
+    world = full(4)
+    for number in range(16):
+        world.change(("default", f"web-{number}"), "metadata", annotations={DELETION_COST: "5"})
+    assert remedies(world) == ["add 4 clean device(s)", unavailable(13), recreate(16)]
+
+
+def test_the_annotation_is_not_advised_where_it_lowers_no_number():
+    assert remedies(full(4, each=1)) == ["add 1 clean device(s)", unavailable(1), recreate(4)]
 
 
 def test_with_costs_one_device_is_enough():
@@ -77,7 +78,7 @@ def test_with_costs_one_device_is_enough():
     for number in range(16):
         annotations = BY_DEVICE | {DELETION_COST: str(-1 - number // 4)}
         world.change(("default", f"web-{number}"), "metadata", annotations=annotations)
-    assert remedies(world) == ["set maxUnavailable to 4", RECREATE, "add 1 clean device(s)"]
+    assert remedies(world) == ["add 1 clean device(s)", unavailable(4), recreate(16)]
 
 
 def test_only_devices_help_if_another_workload_keeps_the_lock():
@@ -101,7 +102,7 @@ def test_a_clean_device_is_no_remedy_on_a_node_without_cpu():
     half = o.cpu(f"{int(world.objects['Node', '', 'n1']['status']['allocatable']['cpu']) * 600}m")
     assert world.replica("web-0", "a", **half)
     world.replica("web-new", "b", **half)
-    assert remedies(world) == ["set maxUnavailable to 1", RECREATE, "add 1 clean device(s) on 1 new node(s)"]
+    assert remedies(world) == ["add 1 clean device(s) on 1 new node(s)", unavailable(1), recreate(1)]
 
 
 def test_room_that_an_ending_pod_frees_is_awaited():
@@ -137,16 +138,18 @@ def test_the_message_ends_with_its_cause():
     assert "rollout" not in world.answers["web-new"].message
 
 
-def test_an_equal_pod_of_another_workload_is_not_told():
+def test_an_equal_pod_of_another_workload_does_not_get_its_remedies():
     world = full(each=3)
     world.replica("other-0", "b")
     assert remedies(world)
-    assert remedies(world, "other-0") is None
+    assert remedies(world, "other-0") == [
+        "run `kubectl sharing-affinity explain deployment/web` for the remedies"
+    ]
 
 
 @pytest.mark.parametrize(
     ("partition", "expected"),
-    [(0, ["delete its 3 old pod(s) at once", "add 1 clean device(s)"]), (3, None)],
+    [(0, ["add 1 clean device(s)", down("delete its 3 old pod(s) at once", 4)]), (3, None)],
 )
 def test_a_statefulset(partition, expected):
     world = Rolling(*nodes("n1", "n2"))
@@ -163,7 +166,7 @@ def test_a_daemonset_that_surges():
     world.fill("a", n1=1, n2=1)
     world.replica("web-new", "b", node="n1")
     devices = "add 2 clean device(s) on node(s) n1, n2"
-    assert remedies(world) == ["set maxSurge to 0 and maxUnavailable to 1", devices]
+    assert remedies(world) == [devices, down("set maxSurge to 0 and maxUnavailable to 1", 1)]
 
 
 def test_a_daemonset_beside_its_clients():
@@ -175,22 +178,6 @@ def test_a_daemonset_beside_its_clients():
     world.end("web-0")
     world.replica("web-new", "b", node="n1")
     assert remedies(world) == ["add 2 clean device(s) on node(s) n1, n3"]
-
-
-def test_a_node_group_adds_the_device():
-    class World(WithWorkloads, Scaling):
-        pass
-
-    world = World(node_group())
-    world.boot("n1", devices=1)
-    world.declare("Deployment", replicas=3)
-    world.fill("a", n1=3)
-    world.replica("web-new", "b", **o.cpu("1"))
-    assert remedies(world)
-    assert len(world.plan().groups["nics"].nodes) == 1
-    world.boot("n2", devices=1)
-    world.wait(12)
-    assert world.devices("web-new")
 
 
 def test_a_rehearsal_leaves_no_failure_of_an_extractor_behind():

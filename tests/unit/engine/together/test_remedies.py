@@ -2,7 +2,7 @@
 
 import pytest
 from harness.rollout_dumps import rolling
-from harness.rollouts import BY_DEVICE, Rolling, nodes
+from harness.rollouts import BY_DEVICE, Rolling, nodes, unavailable
 
 from sharing_affinity.api.replicas import DELETION_COST
 
@@ -23,7 +23,7 @@ def test_max_unavailable_frees_a_device(revisions, needed):
         old.append((revision, COSTS[node], f"web-{number}"))
     assert not world.replica("web-new", "b", revision="3")
     world.wait(6)
-    assert world.answers["web-new"].stall.advice.startswith(f"set maxUnavailable to {needed},")
+    assert unavailable(needed) in world.answers["web-new"].stall.advice
 
     for *_, name in sorted(old)[:needed]:
         assert not world.devices("web-new")

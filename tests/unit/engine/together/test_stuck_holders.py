@@ -6,7 +6,7 @@ from harness.capacity import holder
 from harness.outages import hang
 from harness.preempting import Preempting
 from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, nodes
+from harness.rollouts import Rolling, nodes, unavailable
 from harness.worlds import World
 
 from sharing_affinity.api.reader import format_time
@@ -150,7 +150,7 @@ def test_a_new_operator_reserves_nothing_for_a_stuck_pod():
 
 
 @pytest.mark.parametrize(
-    ("overdue", "advice"), [(0, None), (300, "set maxUnavailable to 1, or add 1 clean device(s)")]
+    ("overdue", "advice"), [(0, None), (300, f"add 1 clean device(s), or {unavailable(1)}")]
 )
 def test_a_rollout_is_not_expected_to_get_the_device_of_a_stuck_pod(overdue, advice):
     world = Rolling(*nodes("n1", "n2"))

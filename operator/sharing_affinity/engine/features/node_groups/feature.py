@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import weakref
+from collections.abc import Sequence
 
 from sharing_affinity.api import Pod, names
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup, parse_node_group
-from sharing_affinity.api.placeholders import GROUP_LABEL, ROLE_LABEL
+from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, ROLE_LABEL
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -37,6 +38,16 @@ class NodeGroups(Feature):
             self._placeholders[pod.key] = pod
         elif before is not None:
             self._placeholders.pop(before.key, None)
+
+    def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        """A node that was asked for counts, whichever pod it is meant for."""
+        requests = (request for claim in self._state.open_claims(pods[0]) for request in claim.requests)
+        classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
+        return any(
+            self.placeholders(name, ASK) or (is_new and now >= group.pause.until)
+            for name, group in self.groups.items()
+            if group.device_classes & classes
+        )
 
     def placeholders(self, group: str, role: str) -> list[Pod]:
         """List the pods with these labels, of any namespace."""

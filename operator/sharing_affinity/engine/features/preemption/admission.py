@@ -73,6 +73,9 @@ class Admission:
             self._queued[pod.key] = searches or {}
             heapq.heappush(self._order, rank(pod))
 
+    def is_planning_for(self, key: PodKey) -> bool:
+        return key in self._queued
+
     def rest(self, plan: Plan, now: float, *, evicting: bool) -> None:
         """Leave the devices of a failed plan alone for a while."""
         first = self._state.options.reopen_after
@@ -125,7 +128,7 @@ class Admission:
             return None
         key = (place := heapq.heappop(self._order))[2]
         searches = self._queued.pop(key)  # after an error, the pod waits for its next refusal
-        if self.giving_way.is_at_work_for(key):
+        if self.giving_way.delays_plan_for(key):
             return Changes()
         try:
             proposal = self.attempt(key, now, partial(self._plan, searches))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
 from math import inf
 
@@ -46,6 +46,15 @@ class Preemption(Feature):
         retry_at = min(refusal.retry_at or inf, self.admission.next_chance(pod, now))
         hints = refusal.hints | {plan_ended(likeness(self._state, pod.key))}
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
+
+    def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        """A closed device does not count. Whether its holders end, they show themselves."""
+        return any(
+            self._state.reservations.awaits_victims(pod)
+            or now < self.plans.backoff[pod.meta.uid].until
+            or (is_new and self.admission.is_planning_for(pod.key))
+            for pod in pods
+        )
 
     def placed(self, pod: Pod, now: float) -> None:
         self.plans.services.placed(pod, now)

@@ -13,7 +13,7 @@ write the claim before it binds a pod. Both writes are for one resourceVersion, 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Collection, Hashable, Iterable
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -175,10 +175,13 @@ class GivingWay(Feature):
         state.pending.put(pod)  # its answer has changed
         return {}
 
-    def is_at_work_for(self, key: PodKey) -> bool:
+    def delays_plan_for(self, key: PodKey) -> bool:
         """Check whether a plan for a pod has to wait. After that, the pod is refused again."""
         is_paused = key in self._later and self._backoff[key].failures < TRIES
         return key in self.by_pod or key in self._cool_downs.kept or is_paused
+
+    def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        return any(self.delays_plan_for(p.key) or (is_new and self.is_searching_for(p.key)) for p in pods)
 
     def is_searching_for(self, key: PodKey) -> bool:
         return key in self._queued

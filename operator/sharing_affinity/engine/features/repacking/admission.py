@@ -67,6 +67,9 @@ class RepackAdmission(Admission):
     def _has_read(self) -> bool:
         return bool(self._reading) and self._reads != self._state.workload_objects.revision
 
+    def is_planning_for(self, key: PodKey) -> bool:
+        return super().is_planning_for(key) or key in self._reading
+
     def next_chance(self, pod: Pod, now: float) -> float:
         return min(super().next_chance(pod, now), now + RETRY)
 

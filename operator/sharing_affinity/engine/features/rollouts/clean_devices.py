@@ -1,20 +1,25 @@
-"""Counts the clean devices that pending pods need, by placing copies of them on an emptied node."""
+"""Counts the clean devices that pods would take, if there were more. Pods with equal values share them."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Hashable
+from collections.abc import Collection, Hashable, Sequence
+from dataclasses import dataclass, field
+from fractions import Fraction
 from functools import cached_property
 from itertools import islice
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.engine.features.rollouts.course import Rollout
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId
 
@@ -23,66 +28,147 @@ RIVALS: Final = 16
 
 
 class Need(NamedTuple):
+    """A pod takes ``part`` of each of so many devices, and locks them to ``values``."""
+
     devices: int
-    nodes: int
+    part: Fraction
+    values: Hashable
     drivers: frozenset[str]
+    per_node: int
+    """How many such pods fit on a node."""
+
+
+def rivals_of(
+    state: ClusterState, placer: Placer, rollouts: Sequence[Rollout], now: float
+) -> list[list[Pod]]:
+    """Group the pending pods of other workloads that fit nowhere. They take the next free room."""
+    workloads = {rollout.workload for rollout in rollouts}
+    equal: dict[Hashable, list[Pod]] = defaultdict(list)
+    for pod in map(state.pods.__getitem__, state.pending.in_order()):
+        if not pod.node_name and service_of(pod) not in workloads and state.open_claims(pod):
+            equal[likeness(state, pod.key)].append(pod)
+
+    def fits(pod: Pod) -> bool:
+        with WhatIf(state) as world:
+            return Rehearsal(state, placer, world, pod, now).arrive() is not None
+
+    return [pods for pods in islice(equal.values(), RIVALS) if not fits(pods[0])]
 
 
 class CleanDevices:
-    """For the rollout of ``waiter``. Methods raise what `Rehearsal` raises."""
+    """Devices like those of ``node``, for the first of ``rollouts``. Methods raise what `Rehearsal` does."""
 
-    def __init__(self, state: ClusterState, placer: Placer, waiter: Pod, now: float) -> None:
-        self._state, self._placer, self._waiter, self._now = state, placer, waiter, now
+    def __init__(
+        self,
+        state: ClusterState,
+        placer: Placer,
+        rollouts: Sequence[Rollout],
+        node: Node,
+        now: float,
+        rivals: list[list[Pod]] | None = None,
+    ) -> None:
+        self._state, self._placer, self._node, self._now = state, placer, node, now
+        self._rivals = rivals_of(state, placer, rollouts, now) if rivals is None else rivals
+        self._waiter, self._needs = rollouts[0].waiters[0], dict[PodKey, Need | None]()
+        self._pods = sum(max(one.missing, len(one.waiters)) for one in rollouts) + sum(map(len, self._rivals))
 
-    def of(self, pod: Pod, copies: int, node: Node) -> Need:
-        """What copies of a pod need on nodes like this one. Nothing if they cannot use such a node."""
+    @cached_property
+    def own(self) -> Need | None:
+        return self._measure(self._waiter)
+
+    def need_of(self, pod: Pod) -> Need | None:
+        """None: the pod cannot use these devices."""
+        if pod.key not in self._needs:
+            need = self.own if pod is self._waiter else self._measure(pod)
+            competes = need and self.own and not need.drivers.isdisjoint(self.own.drivers)
+            self._needs[pod.key] = need if competes else None
+        return self._needs[pod.key]
+
+    def with_rivals(self) -> Supply:
+        """Begin a count with the devices that the pending pods of other workloads may take first."""
+        supply = Supply(self)
+        for pods in self._rivals:
+            supply.add(pods[0], len(pods))
+        return supply
+
+    def _measure(self, pod: Pod) -> Need | None:
+        """Place copies of a pod on the emptied node."""
         used: set[DeviceId] = set()
-        counts = [0]
+        counts, values = list[int](), frozenset[Hashable]()
         with WhatIf(self._state) as world:
             rehearsal = Rehearsal(self._state, self._placer, world, pod, self._now)
             rehearsal.limit(None)
-            rehearsal.clean(node, of_pods=True)
-            while len(counts) <= copies and (move := rehearsal.arrive(node)):
+            rehearsal.clean(self._node, of_pods=True)
+            while len(counts) < self._pods and (move := rehearsal.arrive(self._node)):
                 used |= {device for device, _ in move.holds}
                 counts.append(len(used))
-        nodes, rest = divmod(copies, len(counts) - 1) if used else (0, 0)
-        return Need(nodes * counts[-1] + counts[rest], nodes + bool(rest), frozenset(d[0] for d in used))
+                values = frozenset((device[0], hold.keys) for device, hold in move.holds)
+        if not used:
+            return None
+        part = Fraction(1, counts.count(counts[0]))
+        return Need(counts[0], part, values, frozenset(device[0] for device in used), len(counts))
 
-    def of_rivals(self, node: Node, drivers: Collection[str], namespace: str = "") -> int:
-        """The new devices of these drivers that the pending pods of other workloads may take first."""
-        rivals = (pods for pods in self._rivals if namespace in ("", pods[0].meta.namespace))
-        needs = (self.of(pods[0], len(pods), node) for pods in rivals)
-        return sum(need.devices for need in needs if not need.drivers.isdisjoint(drivers))
 
-    def higher_limits(self, devices: int, drivers: Collection[str]) -> dict[str, int]:
-        """The lock limits that have to be raised, so that the namespace may lock so many more devices."""
-        state, namespace = self._state, self._waiter.meta.namespace
-        view = View(state.reservations, self._waiter, self._now)
-        short = {driver: devices - view.unreserved_headroom(driver) for driver in sorted(drivers)}
-        return {d: int(more) + (state.lock_limit(d, namespace) or 0) for d, more in short.items() if more > 0}
+@dataclass(slots=True, eq=False)
+class _Devices:
+    """The devices that one pod has opened."""
 
-    def are_there(self, devices: int) -> bool:
-        """Whether copies of the waiter would find so many clean devices, if it had no limit."""
-        state, before = self._state, set(self._state.ledger.devices())
-        with WhatIf(state) as world:
-            rehearsal = Rehearsal(state, self._placer, world, self._waiter, self._now)
-            rehearsal.limit(None)
-            rehearsal.closed |= before
-            while len(rehearsal.closed) < len(before) + devices:
-                if (move := rehearsal.arrive()) is None or not move.holds:
-                    return False
-                rehearsal.closed |= {device for device, _ in move.holds}
+    count: int
+    free: Fraction = Fraction(1)
+    namespaces: set[str] = field(default_factory=set)
+
+
+class Supply:
+    """Clean devices that do not exist yet. Pods open no more than ``most``."""
+
+    def __init__(self, clean: CleanDevices) -> None:
+        self.clean, self.count, self.most = clean, 0, inf
+        self._all: list[_Devices] = []
+        self._open: dict[Hashable, list[_Devices]] = defaultdict(list)
+
+    def add(self, pod: Pod, copies: int) -> None:
+        for _ in range(copies):
+            self.take(pod)
+
+    def take(self, pod: Pod) -> bool:
+        """Give a copy of a pod its part. Returns whether there was room."""
+        if (need := self.clean.need_of(pod)) is None:
+            return False
+        equal = self._open[need.values, need.devices]
+        if (devices := next((one for one in equal if one.free >= need.part), None)) is None:
+            if self.count + need.devices > self.most:
+                return False
+            self.count += need.devices
+            self._all.append(devices := _Devices(need.devices))
+            equal.append(devices)
+        devices.free -= need.part
+        devices.namespaces.add(pod.meta.namespace)
+        if not devices.free:
+            equal.remove(devices)
         return True
 
-    @cached_property
-    def _rivals(self) -> list[list[Pod]]:
-        state, own = self._state, service_of(self._waiter)
-        equal: dict[Hashable, list[Pod]] = defaultdict(list)
-        for pod in map(state.pods.__getitem__, state.pending.in_order()):
-            if not pod.node_name and service_of(pod) != own and state.open_claims(pod):
-                equal[likeness(state, pod.key)].append(pod)
-        return [pods for pods in islice(equal.values(), RIVALS) if not self._fits(pods[0])]
+    def held_by(self, namespace: str) -> int:
+        return sum(one.count for one in self._all if namespace in one.namespaces)
 
-    def _fits(self, pod: Pod) -> bool:
-        with WhatIf(self._state) as world:
-            return Rehearsal(self._state, self._placer, world, pod, self._now).arrive() is not None
+
+def higher_limits(
+    state: ClusterState, pod: Pod, devices: int, drivers: Collection[str], now: float
+) -> dict[str, int]:
+    """The lock limits that have to be raised, so that a pod's namespace may lock so many more devices."""
+    view, namespace = View(state.reservations, pod, now), pod.meta.namespace
+    short = {driver: devices - view.unreserved_headroom(driver) for driver in sorted(drivers)}
+    return {d: int(more) + (state.lock_limit(d, namespace) or 0) for d, more in short.items() if more > 0}
+
+
+def are_there(state: ClusterState, placer: Placer, pod: Pod, devices: int, now: float) -> bool:
+    """Whether copies of a pod would find so many clean devices, if it had no limit."""
+    before = set(state.ledger.devices())
+    with WhatIf(state) as world:
+        rehearsal = Rehearsal(state, placer, world, pod, now)
+        rehearsal.limit(None)
+        rehearsal.closed |= before
+        while len(rehearsal.closed) < len(before) + devices:
+            if (move := rehearsal.arrive()) is None or not move.holds:
+                return False
+            rehearsal.closed |= {device for device, _ in move.holds}
+    return True

@@ -20,7 +20,7 @@ from sharing_affinity.engine.workloads.objects import service_of
 
 class Rollouts(Feature):
     def __init__(self, state: ClusterState, placer: Placer) -> None:
-        self._objects, self._backlog = state.workload_objects, Backlog(state)
+        self._backlog = Backlog(state)
         self.restarts, self.stalls = Restarts(state), Stalls(state, placer)
         self.costs = Costs(state)
         self._watching_since = inf
@@ -42,9 +42,9 @@ class Rollouts(Feature):
             self._backlog.begin(self.restarts.by_workload, now)
 
     def likeness(self, pod: Pod) -> Hashable:
-        """Set a workload apart if devices are reserved for it, or if its message may name it."""
+        """Set a workload apart if devices are reserved for it, or if its message may name a rollout."""
         workload = service_of(pod)
-        rolls = workload is not None and self._objects.has_revisions(workload)
+        rolls = workload is not None and self.stalls.is_concerned(workload)
         return workload if rolls or workload in self.restarts.by_workload else None
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:

@@ -7,19 +7,24 @@ not depend on each other, it does so only for the nodes that it looks at.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import Claim, Node, Pod, RequestSpec
+from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.storage import NO_STORAGE
+from sharing_affinity.api.taints import Toleration
 from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.rollouts.course import Rollout
 from sharing_affinity.engine.placement import node_choice
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
 from sharing_affinity.engine.placement.contest import Winner
 from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Move, Mover, Relocation
 from sharing_affinity.engine.reservations.table import Reservation
@@ -30,27 +35,50 @@ from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
 
 STEP: Final = 40
 """Pods that leave or arrive between two pauses."""
 
 
-class Rehearsal:
-    """All changes are made in ``world``. Methods raise `Abort`, `NodeError` and `NotReady`."""
+class Uncordoned(NamedTuple):
+    nodes: set[str]
+    devices: set[DeviceId]
 
-    def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, waiter: Pod, now: float) -> None:
+
+class Rehearsal:
+    """All changes are made in ``world``. Methods raise `Abort`, `NodeError` and `NotReady`.
+
+    New pods are like ``waiter``, unless a method is given another pod. ``others`` names those in advance.
+    """
+
+    def __init__(
+        self,
+        state: ClusterState,
+        placer: Placer,
+        world: WhatIf,
+        waiter: Pod,
+        now: float,
+        others: Sequence[Pod] = (),
+    ) -> None:
         self._state, self._placer, self._world, self._waiter = state, placer, world, waiter
         self._relocation = Relocation(state, placer, world, now, state.soon(now))
-        self._claims, self._now = state.open_claims(waiter), now
+        self._waiters, self._now = (waiter, *others), now
+        self._claims = {pod.key: state.open_claims(pod) for pod in self._waiters}
         self._left: set[PodKey] = set()
+        self._came: set[PodKey] = set()
         self._cleaned: set[DeviceId] = set()
         self.closed: set[DeviceId] = set()
-        self.arrived = 0
-        self.shares_claim = any(not claim.owner_pod for claim in self._claims)
-        """Whether all new pods use one claim. Then the first one settles it."""
-        is_alone = not state.population.concerns(waiter)
-        namespace = waiter.meta.namespace
-        self.is_limited = any(limits.of(namespace) is not None for limits in state.lock_limits.values())
+        self.uncordoned: Uncordoned | None = None
+        """The cordons that are supposed to be gone."""
+        self._arrived = 0
+        is_alone = not any(map(state.population.concerns, self._waiters))
+        namespaces = {pod.meta.namespace for pod in self._waiters}
+        self.is_limited = any(
+            limits.of(namespace) is not None
+            for limits in state.lock_limits.values()
+            for namespace in namespaces
+        )
         self._limits: Mapping[str, int] = {}
         self.is_local = (
             is_alone and not self.is_limited and all(pool.node_name for pool in state.pools.values())
@@ -59,8 +87,13 @@ class Rehearsal:
         self._played: dict[str, list[Callable[[], object]]] = {}
         """The changes by node."""
         self._undone: dict[str, None] = {}
-        self._left_in_step = STEP
-        world.count(waiter, "")
+        self._left_in_step: float = STEP
+        for pod in self._waiters:
+            world.count(pod, "")
+
+    def shares_claim(self, like: Pod) -> bool:
+        """Check whether all new pods use one claim. Then the first one settles it."""
+        return any(not claim.owner_pod for claim in self._claims[like.key])
 
     def limit(self, limits: Mapping[str, int] | None) -> None:
         """Go on with other lock limits for the namespace, or with none."""
@@ -73,7 +106,8 @@ class Rehearsal:
             self._world.undo()
             yield
             self._undone, self._left_in_step = dict.fromkeys(self._played), STEP
-            self._world.count(self._waiter, "")
+            for pod in self._waiters:
+                self._world.count(pod, "")
             self.limit(self._limits)
             self._recall("")
             if not self.is_local:
@@ -95,7 +129,7 @@ class Rehearsal:
     def leave(self, pods: Iterable[Pod]) -> None:
         """Take pods away with the claims that end with them. What is stuck stays."""
         for pod in pods:
-            if is_stuck(self._state, pod, self._now):
+            if pod.key in self._left or is_stuck(self._state, pod, self._now):
                 continue
             self._left.add(pod.key)
             claims = (c for c in self._state.claims_of(pod) if not stuck_users(self._state, c, self._now))
@@ -105,46 +139,118 @@ class Rehearsal:
             leave()
             self._note(pod.node_name, leave)
 
-    def arrive(self, only: Node | None = None, *, patient: bool = False) -> Move | None:
+    def pods_on(self, node: str) -> list[PodKey]:
+        self._left_in_step -= 1 / 16
+        return list(self._state.usage.load(node).pods)
+
+    def arrive(
+        self, only: Node | None = None, *, patient: bool = False, like: Pod | None = None
+    ) -> Move | None:
         """Place a further new pod, anywhere or on one node. ``patient``: after other workloads' restarts."""
         self._recall(only.name if only is not None else None)
-        mover = self._next(only)
+        mover = self._next(only, like := like or self._waiter)
         if (attempt := self._attempt(mover)) is None:
             return None
         attempt = attempt.overriding(expires) if patient else attempt
-        if only is not None:
-            solution = attempt.search(only) if attempt.fits(only) else None
-            winner = Winner(only, solution) if solution is not None else None
-        else:
-            choice = choose(self._state, self._placer.reader, attempt.pod_claims)
-            winner = node_choice.best_fitting(attempt, choice)
-        if winner is None:
+        if self.uncordoned is not None:
+            attempt = attempt.excluding(lambda device: any(self._cordons(like, "", [device])))
+        if (winner := self._winner(attempt, only)) is None:
             return None
-        self.arrived += 1
+        self._arrived += 1
+        self._came.add(like.key)
         move = self._relocation.arrive(mover, attempt, winner)
+        if self.uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
+            self.uncordoned.nodes.update(self._cordons(like, move.node, ()).nodes)
         holds = {claim.meta.uid: self._state.ledger.holds_of(claim.meta.uid) for claim in mover.claims}
         self._note(move.node, partial(_put, self._world, attempt.pod, move.node, holds))
         return move
 
-    def may_use(self, nodes: Iterable[str]) -> list[Node]:
+    def replace(self, rollout: Rollout) -> Steps[bool]:
+        """Place the new pods of a rollout whose old pods have left. Returns whether all fit."""
+        waiter, nodes = rollout.waiters[0], self._state.nodes
+        places: list[Node | None] = [None] * max(rollout.missing, len(rollout.waiters))
+        if rollout.kind == "DaemonSet":
+            places = [nodes[name] for name in sorted(rollout.nodes & nodes.keys())]
+        for node in places[:1] if self.shares_claim(waiter) else places:
+            if not self.arrive(node, patient=True, like=waiter):
+                return False
+            yield from self.pause()
+        return True
+
+    def fits(self, like: Pod, node: str | None = None) -> str:
+        """Find a node on which a new pod would fit if nothing were reserved. Returns "" without one."""
+        self._recall(node)
+        self._left_in_step -= 1
+        if (attempt := self._relocation.attempt(self._next(None, like), self.closed.__contains__)) is None:
+            return ""
+        winner = self._winner(attempt.overriding(lambda _: True), self._state.nodes.get(node or ""))
+        return winner.node.name if winner is not None else ""
+
+    def uncordon_for(self, like: Pod, only: Node | None = None) -> bool:
+        """Suppose the cordons gone that keep a new pod from a place. Returns whether there were any."""
+        self._recall(only.name if only is not None else None)
+        attempt = self._attempt(self._next(only, like))
+        if self.uncordoned is None or attempt is None or (winner := self._winner(attempt, only)) is None:
+            return False
+        holds = tentative_holds(attempt.pod_claims.ours, winner.solution)
+        nodes, devices = self._cordons(like, winner.node.name, [device for device, _ in holds])
+        self.uncordoned.nodes.update(nodes)
+        self.uncordoned.devices.update(devices)
+        return bool(nodes or devices)
+
+    def _cordons(self, like: Pod, node: str, devices: Sequence[DeviceId]) -> Uncordoned:
+        """Find the cordons of a node, of devices and of their nodes that still keep a pod out."""
+        state, gone = self._state, self.uncordoned or Uncordoned(set(), set())
+        found = Uncordoned({node}, set())
+        for device in devices:
+            pool = state.pools[device[:2]]
+            found.nodes.add(pool.node_name)
+            if any(
+                one.name == device[2] and CORDON.key in (t.key for t in one.taints) for one in pool.devices
+            ):
+                found.devices.add(device)
+        is_exempt = any(one.tolerates(UNSCHEDULABLE_TAINT) for one in like.tolerations)
+        nodes = {name for name in found.nodes if name in state.nodes and state.nodes[name].unschedulable}
+        return Uncordoned(set() if is_exempt else nodes - gone.nodes, found.devices - gone.devices)
+
+    def _winner(self, attempt: Attempt, only: Node | None) -> Winner | None:
+        if only is None:
+            return node_choice.best_fitting(
+                attempt, choose(self._state, self._placer.reader, attempt.pod_claims)
+            )
+        solution = attempt.search(only) if attempt.fits(only) else None
+        return Winner(only, solution) if solution is not None else None
+
+    def matching_nodes(self) -> set[str]:
+        """The nodes with devices that the new pods ask for."""
+        state, placer = self._state, self._placer
+        claims = filter(None, (placer.supposed(pod, self._claims[pod.key]) for pod in self._waiters))
+        return set[str]().union(
+            *(names for one in claims for names in choose(state, placer.reader, one).matching)
+        )
+
+    def may_use(self, nodes: Iterable[str], like: Pod | None = None) -> list[Node]:
         """The nodes that new pods could use if they were empty."""
-        attempt = self._attempt(self._next(None))
+        attempt = self._attempt(self._next(None, like))
         known = filter(None, map(self._state.nodes.get, dict.fromkeys(nodes)))
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
     def has_room(self, nodes: Iterable[Node], pods: int) -> Steps[bool]:
         """Whether so many new pods fit on these nodes, devices aside."""
         for node in nodes:
-            if self.arrived >= pods:
+            if self._arrived >= pods:
                 break
             yield from self.pause()
             self._recall(node.name)
             self._left_in_step -= 1
-            while self.arrived < pods and (attempt := self._attempt(self._next(node))) and attempt.fits(node):
+            while (
+                self._arrived < pods and (attempt := self._attempt(self._next(node))) and attempt.fits(node)
+            ):
                 self._world.count(attempt.pod, node.name)
                 self._note(node.name, partial(self._world.count, attempt.pod, node.name))
-                self.arrived += 1
-        return self.arrived >= pods
+                self._arrived += 1
+                self._came.add(self._waiter.key)
+        return self._arrived >= pods
 
     def clean(self, node: Node, *, of_pods: bool) -> None:
         """Free the devices of a node that new pods could use. ``of_pods``: also take its pods away."""
@@ -165,7 +271,9 @@ class Rehearsal:
 
     def _is_void(self, reservation: Reservation) -> bool:
         """Name the plans of the rollout's own pods, and reservations on devices that stand for new ones."""
-        is_own = reservation.pod and service_of(self._state.pods[reservation.pod]) == service_of(self._waiter)
+        is_own = reservation.pod and service_of(self._state.pods[reservation.pod]) in map(
+            service_of, self._waiters
+        )
         return is_own or not self._cleaned.isdisjoint(reservation.devices)
 
     def _is_lost(self, device: DeviceId) -> bool:
@@ -176,15 +284,36 @@ class Rehearsal:
         outranked = any(one.priority > self._waiter.priority and not self._is_void(one) for one in plans)
         return outranked and not self._state.ledger.occupancy(device).holds
 
-    def _next(self, node: Node | None) -> Mover:
-        pod, suffix = self._waiter, f"/{self.arrived}"
-        if self.arrived:  # each member of a StatefulSet has volumes of its own
+    def _next(self, node: Node | None, like: Pod | None = None) -> Mover:
+        pod, suffix = like or self._waiter, f"/{self._arrived}"
+        if pod.key not in self._claims:
+            self._claims[pod.key] = self._state.open_claims(pod)
+        claims = [self._world.invent(claim, claim.meta.uid + suffix) for claim in self._claims[pod.key]]
+        if pod.key in self._came:  # each member of a StatefulSet has volumes of its own
             pod = replace(pod, volumes=(), storage=NO_STORAGE)
         if node is not None and pod.controller.startswith("DaemonSet/"):  # its affinity names one node
             pod = replace(pod, node_affinity=None)
+        if self.uncordoned is not None:
+            toleration = PodToleration(UNSCHEDULABLE_TAINT.key, "Exists", "", "")
+            pod = replace(pod, tolerations=(*pod.tolerations, toleration))
+            claims = [*map(_tolerating_cordons, claims)]
         pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
-        claims = (self._world.invent(claim, claim.meta.uid + suffix) for claim in self._claims)
         return Mover(pod, tuple(claims))
+
+
+def _tolerating_cordons(claim: Claim) -> Claim:
+    def tolerating(spec: RequestSpec) -> RequestSpec:
+        return replace(spec, tolerations=(*spec.tolerations, Toleration(CORDON.key, "Exists", "", "")))
+
+    requests = (
+        replace(
+            request,
+            exactly=request.exactly and tolerating(request.exactly),
+            first_available=tuple(replace(sub, spec=tolerating(sub.spec)) for sub in request.first_available),
+        )
+        for request in claim.requests
+    )
+    return replace(claim, requests=tuple(requests))
 
 
 def _put(world: WhatIf, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:

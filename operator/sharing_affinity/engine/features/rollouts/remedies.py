@@ -1,229 +1,200 @@
-"""Finds what would let a stopped rollout finish. A remedy is named only if a rehearsal with it finishes.
+"""Finds what would let a stopped rollout finish. A remedy is named only if a :mod:`play` with it finishes.
 
-Where chance decides which old pod leaves next, the worst one does. So a number is enough in every order.
+The stopped rollouts of a namespace whose old pods share devices are *sharers*. Often they are one release,
+and none can finish alone. Their remedies finish all of them.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from typing import NamedTuple
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from math import inf
+from typing import Final
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.keys import some
 from sharing_affinity.engine.evaluations import Steps, coarser
-from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
-from sharing_affinity.engine.features.rollouts.rehearsal import STEP, Rehearsal
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.features.rollouts import wording
+from sharing_affinity.engine.features.rollouts.clean_devices import (
+    CleanDevices,
+    are_there,
+    higher_limits,
+    rivals_of,
+)
+from sharing_affinity.engine.features.rollouts.course import Rollout
+from sharing_affinity.engine.features.rollouts.daemon_sets import DaemonSetRemedies
+from sharing_affinity.engine.features.rollouts.play import Play, devices_of
+from sharing_affinity.engine.features.rollouts.rehearsal import STEP
+from sharing_affinity.engine.features.rollouts.reliefs import (
+    HigherLimits,
+    MoreDevices,
+    MoreUnavailable,
+    NoCordon,
+)
+from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck
-from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.workloads.removal_order import removal_key
 from sharing_affinity.locks import DeviceId
 
+PLAYED: Final = 8
+"""The most other rollouts in a play. Of further ones, only the pending pods count."""
 
-class Standstill(NamedTuple):
-    """A rollout whose controller removes no further old pod until a new one runs."""
 
-    kind: str
-    waiters: Sequence[Pod]
-    old: Sequence[Pod]
-    ending: Sequence[Pod]
-    missing: int
-    """The new pods that still need devices, also those that do not exist yet."""
-    unavailable: int | None
-    """The pods that the strategy lets be missing, if that is known."""
-    paused: bool
-    ages: Mapping[str, str]
-    """The creationTimestamps of the old ReplicaSets, if there are several."""
+@dataclass(slots=True)
+class _Found:
+    remedies: list[Remedy] = field(default_factory=list)
+    devices: float = inf
+    down: float = inf
+    """What the cheapest remedies cost."""
 
 
 class Remedies:
-    """Methods raise what `Rehearsal` raises."""
+    """``others`` are stopped too. Methods raise what `Rehearsal` raises."""
 
-    def __init__(self, state: ClusterState, placer: Placer, rollout: Standstill, now: float) -> None:
-        self._state, self._placer, self._rollout, self._now = state, placer, rollout, now
-        self._clean = CleanDevices(state, placer, rollout.waiters[0], now)
+    def __init__(
+        self, state: ClusterState, placer: Placer, own: Rollout, others: Sequence[Rollout], now: float
+    ) -> None:
+        self._state, self._placer, self._own, self._now = state, placer, own, now
+        self._waiter = own.waiters[0]
+        self._held = {one.workload: self._devices_of(one) for one in (own, *others)}
+        self.sharers = self._sharers(others)
+        played = [one for one in (*self.sharers, *others) if one.kind != "DaemonSet" and one.old]
+        played = list({one.workload: one for one in played}.values())[:PLAYED]
+        self._release = [own, *(one for one in played if one in self.sharers)]
+        self._rivals = [one for one in played if one not in self.sharers]
 
-    def find(self) -> Steps[list[str]]:
-        """Empty if a new pod fits once the ending pods are gone, or if nothing helps."""
-        if self._rollout.kind == "DaemonSet":
-            return coarser(self._of_daemon_set(), STEP // 4)
-        return self._of_replicas()
+    def find(self) -> Steps[str]:
+        """Returns the advice, or "" if nothing helps."""
+        if self._own.kind == "DaemonSet":
+            of_nodes = DaemonSetRemedies(self._state, self._placer, self._own, self._now).find()
+            return wording.advice((yield from coarser(of_nodes, STEP // 4)))
+        if self._own.kind == "StatefulSet" and self._has_stuck_pod(self._own):
+            return ""  # that member does not return, with whatever devices
+        found = yield from self._find(by_device=False)
+        if lacking := [one for one in self._release if self._may_gain_from_costs(one)]:
+            cheaper = yield from self._find(by_device=True)
+            costs = (cheaper.devices, cheaper.down), (found.devices, found.down)
+            if costs[0] != costs[1] and all(new <= old for new, old in zip(*costs, strict=True)):
+                return wording.advice(cheaper.remedies, lacking)
+        return wording.advice(found.remedies)
 
-    @contextmanager
-    def _rehearsal(self) -> Iterator[Rehearsal]:
-        with WhatIf(self._state) as world:
-            rehearsal = Rehearsal(self._state, self._placer, world, self._rollout.waiters[0], self._now)
-            rehearsal.leave(self._rollout.ending)
-            yield rehearsal
-
-    # --- Deployments and StatefulSets ---
-
-    def _of_replicas(self) -> Steps[list[str]]:
-        rollout = self._rollout
-        with self._rehearsal() as rehearsal:
-            if rehearsal.arrive(patient=True):
-                return []
-            needed, unplaced = yield from self._play(rehearsal, rollout.missing)
-            lacking = 1 if rehearsal.shares_claim else max(needed - (rollout.unavailable or 1), unplaced, 1)
-        found = []
-        if not unplaced and rollout.kind == "StatefulSet":
-            found.append(f"delete its {len(rollout.old)} old pod(s) at once")
-        elif not unplaced:
-            if rollout.unavailable is not None:
-                found.append(f"set maxUnavailable to {max(needed, rollout.unavailable + 1)}")
-            # Recreate makes no new pod before all old ones have ended.
-            if not any(is_stuck(self._state, pod, self._now) for pod in (*rollout.old, *rollout.ending)):
-                found.append("use the strategy Recreate")
-        if (rollout.unavailable is not None or unplaced) and (
-            devices := (yield from self._devices_for(lacking))
-        ):
-            found.append(devices)
+    def _find(self, *, by_device: bool) -> Steps[_Found]:
+        found, release = _Found(), self._play(self._release, self._rivals, by_device)
+        yield from self._uncordon(release, found)
+        yield from self._add_devices(release, found)
+        alone = self._play([self._own], (), by_device)
+        if not (yield from self._end_pods(alone, found)) and len(self._release) > 1:
+            yield from self._end_pods(self._play(self._release, (), by_device), found)
         return found
 
-    def _play(self, rehearsal: Rehearsal, unplaced: int) -> Steps[tuple[int, int]]:
-        """Let the old pods leave. Returns the most pods that are missing meanwhile, and at the end."""
-        needed, old = 0, self._in_order(rehearsal)
-        for gone, pod in enumerate(old, 1):
-            if not unplaced:
-                break
-            yield from rehearsal.pause()
-            rehearsal.leave([pod])
-            needed = max(needed, unplaced - (len(old) - gone))
-            # Only this node has more room. A lock limit, or at the end rules between pods, may open others.
-            anywhere = rehearsal.is_limited or (gone == len(old) and not rehearsal.is_local)
-            node = None if anywhere else self._state.nodes.get(pod.node_name)
-            unplaced = yield from _fill(rehearsal, unplaced, node)
-        return needed, unplaced
+    def _play(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
+        play = Play(self._state, self._placer, rollouts, rivals, self._now, by_device=by_device)
+        if len(rollouts) > 1 and self._values_differ:
+            # Each gets its shares back, and the first to return locks the device against the others.
+            holders = Counter(device for one in rollouts for device in self._held[one.workload])
+            play.closed = {device for device, count in holders.items() if count > 1}
+        return play
 
-    def _finishes_with(self, limits: Mapping[str, int]) -> Steps[bool]:
-        with self._rehearsal() as rehearsal:
-            rehearsal.limit(limits)
-            unplaced = yield from _fill(rehearsal, self._rollout.missing, None)
-            if not rehearsal.arrived:
-                return False
-            needed, unplaced = yield from self._play(rehearsal, unplaced)
-        return not unplaced and needed <= (self._rollout.unavailable or 0)
+    # --- the rollouts ---
 
-    def _in_order(self, rehearsal: Rehearsal) -> list[Pod]:
-        old, state = self._rollout.old, self._state
-        if self._rollout.kind == "StatefulSet":
-            return sorted(old, key=ordinal, reverse=True)
-        usable = {node.name for node in rehearsal.may_use(pod.node_name for pod in old)}
-        claims = {pod.key: [claim.meta.uid for claim in state.claims_of(pod)] for pod in old}
-        own = {uid for uids in claims.values() for uid in uids}
-        seen: Counter[tuple[DeviceId, ...]] = Counter()
+    def _devices_of(self, rollout: Rollout) -> set[DeviceId]:
+        return {device for pod in rollout.old for device in devices_of(self._state, pod)}
 
-        def turn(pod: Pod) -> tuple[object, ...]:
-            devices = tuple(device for uid in claims[pod.key] for device in state.ledger.devices_of(uid))
-            holders = {hold.uid for device in devices for hold in state.ledger.occupancy(device).holds}
-            seen[devices] += 1
-            certain = removal_key(pod, self._rollout.ages.get(pod.controller, ""), pod.replica.cost or 0)
-            return *certain, pod.node_name in usable and holders <= own, -seen[devices]
+    def _sharers(self, others: Sequence[Rollout]) -> list[Rollout]:
+        left = [one for one in others if one.workload.namespace == self._own.workload.namespace]
+        devices, found = set(self._held[self._own.workload]), list[Rollout]()
+        while near := [one for one in left if not devices.isdisjoint(self._held[one.workload])]:
+            found, left = found + near, [one for one in left if one not in near]
+            devices.update(*(self._held[one.workload] for one in near))
+        return sorted(found, key=lambda one: one.workload)
 
-        return sorted(old, key=turn)
+    def _may_gain_from_costs(self, rollout: Rollout) -> bool:
+        lacks = any(pod.replica.cost is None and not pod.replica.by_device for pod in rollout.old)
+        return rollout.kind == "Deployment" and lacks and len(self._held[rollout.workload]) > 1
 
-    def _devices_for(self, pods: int) -> Steps[str]:
-        """Advise clean devices for so many new pods. Returns "" if more devices would not help."""
-        models = self._models()
-        with self._rehearsal() as rehearsal:
-            has_room = yield from rehearsal.has_room(models, pods)
-        for node in models[:3]:
-            if (need := self._clean.of(self._rollout.waiters[0], pods, node)).devices:
-                where = "" if has_room else f" on {need.nodes} new node(s)"
-                add = f"add {need.devices + self._clean.of_rivals(node, need.drivers)} clean device(s){where}"
-                rivals = self._own_rivals(node, need.drivers)
-                if not (limits := self._clean.higher_limits(need.devices + rivals, need.drivers)):
-                    return add
-                enough = not rivals or self._clean.are_there(need.devices + rivals)
-                enough = enough and (yield from self._finishes_with(limits))
-                return _raise(limits) if enough else f"{add} and {_raise(limits)}"
-        return ""
+    def _has_stuck_pod(self, rollout: Rollout) -> bool:
+        return any(is_stuck(self._state, pod, self._now) for pod in (*rollout.old, *rollout.ending))
 
-    def _own_rivals(self, node: Node, drivers: Collection[str]) -> int:
-        """The part of a higher lock limit that other pods of the namespace may take first."""
-        namespace = self._rollout.waiters[0].meta.namespace
-        return self._clean.of_rivals(node, drivers, namespace) if self._state.lock_limits else 0
+    @cached_property
+    def _values_differ(self) -> bool:
+        clean = self._clean
+        needs = [clean.need_of(one.waiters[0]) for one in self._release] if clean else [None]
+        return not all(needs) or len({need.values for need in needs if need}) > 1
 
+    # --- remedies that end no further pod ---
+
+    @cached_property
+    def _pending(self) -> list[list[Pod]]:
+        return rivals_of(self._state, self._placer, (*self._release, *self._rivals), self._now)
+
+    @cached_property
     def _models(self) -> list[Node]:
-        waiter = self._rollout.waiters[0]
-        names = [pod.node_name for pod in self._rollout.old]
-        if (pod_claims := self._placer.supposed(waiter, self._state.open_claims(waiter))) is not None:
-            matching = set[str]().union(*choose(self._state, self._placer.reader, pod_claims).matching)
-            names = [*filter(matching.__contains__, names), *sorted(matching)]
-        with self._rehearsal() as rehearsal:
-            return rehearsal.may_use(names)
+        """The nodes that new pods could use if they were empty, those of the old pods first."""
+        with Play(
+            self._state, self._placer, [self._own], (), self._now, by_device=False
+        ).rehearsal() as rehearsal:
+            matching = rehearsal.matching_nodes()
+            used = (pod.node_name for pod in self._own.old if pod.node_name in matching)
+            return rehearsal.may_use((*used, *sorted(matching)))
 
-    # --- DaemonSets ---
+    @cached_property
+    def _clean(self) -> CleanDevices | None:
+        rollouts = (*self._release, *self._rivals)
+        like = (
+            CleanDevices(self._state, self._placer, rollouts, n, self._now, self._pending)
+            for n in self._models[:3]
+        )
+        return next((one for one in like if one.own), None)
 
-    def _of_daemon_set(self) -> Steps[list[str]]:
-        """Each node is a rollout of its own. With a surge, the old pod stays until the new one runs."""
-        rollout, nodes = self._rollout, dict(self._state.nodes)
-        old = {pod.node_name: pod for pod in rollout.old}
-        waiting = {name for pod in rollout.waiters for name in self._target_of(pod)}
-        surges = not waiting.isdisjoint(old)
-        stopped: dict[str, set[DeviceId]] = {}
-        lacking: dict[str, int] = {}
-        fit_alone, rivals = True, 0
-        for name in sorted((waiting | old.keys()) & nodes.keys()):
-            yield
-            if name not in self._state.nodes or name in self._state.down_nodes:
-                continue
-            with self._rehearsal() as rehearsal:
-                if surges and rehearsal.arrive(nodes[name], patient=True):
-                    continue
-                rehearsal.leave(filter(None, [old.get(name)]))
-                fits = rehearsal.arrive(nodes[name], patient=True) is not None
-            fit_alone &= fits
-            if surges or not fits:
-                node, leaving = nodes[name], None if surges else old.get(name)
-                stopped[name] = devices = self._devices_on(node, leaving, cleaned=True)
-                drivers = {device[0] for device in devices}
-                rivals = max(rivals, self._own_rivals(node, drivers))
-                if rivals or not self._devices_on(node, leaving, cleaned=False):
-                    lacking[name] = len(devices) + self._clean.of_rivals(node, drivers)
-        if waiting.isdisjoint(stopped):
-            return []
-        found = ["set maxSurge to 0 and maxUnavailable to 1"] if surges and fit_alone else []
-        if all(stopped.values()):
-            needed = [device[0] for devices in stopped.values() for device in devices]
-            add = f"add {sum(lacking.values())} clean device(s) on node(s) {some([*lacking], 8)}"
-            limits = self._clean.higher_limits(len(needed) + rivals, set(needed))
-            if steps := [add] * bool(lacking) + [_raise(limits)] * bool(limits):
-                found.append(" and ".join(steps))
-        return found
+    def _uncordon(self, play: Play, found: _Found) -> Steps[None]:
+        # Devices on which a namespace is exempt from its lock limit would count again.
+        if self._own.workload.namespace not in self._state.exemptions:
+            relief = NoCordon(self._pending)
+            if (yield from play.finishes(relief)) and (text := wording.uncordon(relief.uncordoned)):
+                found.remedies.append(Remedy(text))
 
-    def _target_of(self, pod: Pod) -> list[str]:
-        pod_claims = self._placer.supposed(pod, self._state.open_claims(pod))
-        return list(choose(self._state, self._placer.reader, pod_claims).only or ()) if pod_claims else []
+    def _add_devices(self, play: Play, found: _Found) -> Steps[None]:
+        yield
+        if (clean := self._clean) is None or (need := clean.own) is None:
+            return
+        state, relief = self._state, MoreDevices(clean, self._waiter)
+        if not (yield from play.finishes(relief)) or not relief.locked:
+            return
+        with play.rehearsal() as rehearsal:
+            has_room = yield from rehearsal.has_room(self._models, relief.pods)
+        where = "" if has_room else f" on {-(-relief.pods // need.per_node)} new node(s)"
+        text, found.devices = f"add {relief.count} clean device(s){where}", relief.count
+        if limits := higher_limits(state, self._waiter, relief.locked, need.drivers, self._now):
+            enough = not relief.has_rivals or are_there(
+                state, self._placer, self._waiter, relief.locked, self._now
+            )
+            enough = enough and (yield from play.finishes(HigherLimits(limits)))
+            text = wording.raise_limits(limits) if enough else f"{text} and {wording.raise_limits(limits)}"
+        found.remedies.append(Remedy(text))
 
-    def _devices_on(self, node: Node, leaving: Pod | None, *, cleaned: bool) -> set[DeviceId]:
-        """What a new pod would get on a node without a lock limit."""
-        with self._rehearsal() as rehearsal:
-            rehearsal.leave(filter(None, [leaving]))
-            rehearsal.limit(None)
-            if cleaned:
-                rehearsal.clean(node, of_pods=False)
-            move = rehearsal.arrive(node)
-        return {device for device, _ in move.holds} if move is not None else set()
+    # --- remedies that end pods ---
 
-
-def _fill(rehearsal: Rehearsal, unplaced: int, node: Node | None) -> Steps[int]:
-    """Place new pods while they fit. Returns how many are left."""
-    while unplaced and rehearsal.arrive(node):
-        unplaced = 0 if rehearsal.shares_claim else unplaced - 1
-        yield from rehearsal.pause()
-    return unplaced
-
-
-def _raise(limits: Mapping[str, int]) -> str:
-    higher = " and ".join(f"to {limit} for driver {driver}" for driver, limit in limits.items())
-    return f"have the namespace's lock limit raised {higher}"
-
-
-def ordinal(pod: Pod) -> int:
-    number = pod.meta.name.rpartition("-")[2]
-    return int(number) if number.isdecimal() else 0
+    def _end_pods(self, play: Play, found: _Found) -> Steps[bool]:
+        relief = MoreUnavailable(self._state, play.rollouts)
+        if any(one.kind == "StatefulSet" and self._has_stuck_pod(one) for one in play.rollouts):
+            return False
+        if not (yield from play.finishes(relief)) or not relief.numbers:
+            return False
+        changed = [one for one in play.rollouts if one.workload in relief.numbers]
+        named, steps, down = changed != [self._own], [], 0
+        for one in changed:
+            if one.is_adjustable:
+                steps.append(wording.max_unavailable(one, relief.numbers[one.workload], named=named))
+                down += max(relief.numbers[one.workload], one.down)
+            else:
+                steps.append(wording.all_at_once(one, named=named))
+                down += one.down_at_most
+        found.down = down
+        found.remedies.append(Remedy(" and ".join(steps), down))
+        # Recreate makes no new pod before all old ones have ended.
+        if not any(map(self._has_stuck_pod, changed)):
+            text = " and ".join(wording.all_at_once(one, named=named) for one in changed)
+            found.remedies.append(Remedy(text, sum(one.down_at_most for one in changed)))
+        return True

@@ -1,0 +1,187 @@
+"""Says how far a rollout has come, and whether its controller removes a further old pod while pods wait."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Controller, Ref, controller_of
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.stuck import is_stuck
+from sharing_affinity.engine.workloads.objects import revision_of
+
+
+class Course(Enum):
+    GOES_ON = auto()
+    STANDS = auto()
+    """The controller removes no further old pod until a new one runs."""
+    PAUSED = auto()
+    ON_DELETE = auto()
+    UNKNOWN = auto()
+    """The controller cannot be read, or is of another project."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Rollout:
+    """``waiters`` are new pods. The fields after ``ending`` are known if it stands or is paused."""
+
+    workload: Ref
+    course: Course
+    waiters: Sequence[Pod]
+    old: Sequence[Pod]
+    ending: Sequence[Pod]
+    missing: int = 0
+    """The new pods that still need devices, also those that do not exist yet."""
+    unavailable: int = 0
+    """The pods that the strategy lets be missing."""
+    is_adjustable: bool = False
+    """Whether a higher maxUnavailable would let further old pods go."""
+    in_batches: bool = False
+    """Whether old pods go only when no replica is missing, and then ``unavailable`` at once."""
+    down: int = 0
+    down_at_most: int = 0
+    """The replicas that are not available now, and if all old pods end."""
+    ages: Mapping[str, str] = field(default_factory=dict)
+    """The creationTimestamps of the old ReplicaSets, if there are several."""
+
+    @property
+    def kind(self) -> str:
+        return self.workload.kind
+
+    @property
+    def nodes(self) -> set[str]:
+        """The nodes on which a DaemonSet still needs a new pod."""
+        return targets(self.waiters) | {pod.node_name for pod in self.old}
+
+    @property
+    def title(self) -> str:
+        return f"{self.workload.kind} {self.workload.name}"
+
+
+def waits(state: ClusterState, pod: Pod) -> bool:
+    return pod.key in state.pending and not (pod.node_name or state.is_served(pod))
+
+
+def ordinal(pod: Pod) -> int:
+    number = pod.meta.name.rpartition("-")[2]
+    return int(number) if number.isdecimal() else 0
+
+
+class Courses:
+    """Methods raise `NotReady` until the controllers were read ``since``."""
+
+    def __init__(self, state: ClusterState, since: float, now: float) -> None:
+        self._state, self._objects, self._since, self._now = state, state.workload_objects, since, now
+
+    def of(self, workload: Ref) -> Rollout | None:
+        """None: the workload has no old pod that is to be replaced."""
+        pods, top = self._objects.pods_of(workload), self._read(workload)
+        live = [pod for pod in pods if not pod.meta.deleting]
+        current = self._current(live, top)
+        new = [pod for pod in live if revision_of(pod) == current]
+        old = [pod for pod in live if revision_of(pod) != current]
+        if top is not None and top.stateful is not None:
+            old = [pod for pod in old if ordinal(pod) >= top.partition]
+        if not old:
+            return None
+        waiters = sorted((pod for pod in new if waits(self._state, pod)), key=lambda pod: pod.key)
+        rollout = Rollout(workload, Course.GOES_ON, waiters, old, [pod for pod in pods if pod.meta.deleting])
+        if top is None or top.kind not in ("Deployment", "StatefulSet", "DaemonSet"):
+            return replace(rollout, course=Course.UNKNOWN)
+        if not top.rolls and top.kind != "Deployment":
+            return replace(rollout, course=Course.ON_DELETE)
+        if not (top.replicas and top.observed and (top.paused or (top.rolls and waiters))):
+            return rollout
+        available = {pod.key for pod in live if self._is_available(pod, top)}
+        wanted = top.replicas
+        if top.kind == "DaemonSet":
+            # It wants a pod on each node. While it surges, the old pod is there beside the waiting one.
+            wanted = len({pod.node_name for pod in live if pod.node_name})
+            wanted += sum(not pod.node_name for pod in live) * (not self._surges(rollout))
+        staying = available - {pod.key for pod in old}
+        rollout = replace(rollout, down=max(wanted - len(available), 0), down_at_most=wanted - len(staying))
+        if top.kind == "Deployment":
+            return self._of_deployment(rollout, top, len(new) - len(waiters))
+        return (
+            self._of_stateful_set(rollout, top, live)
+            if top.stateful
+            else replace(rollout, course=Course.STANDS)
+        )
+
+    def surplus(self, workload: Ref) -> list[Pod]:
+        """The members that a StatefulSet is going to remove, one after the other, as it scales down."""
+        top, pods = self._read(workload), self._objects.pods_of(workload)
+        kept = top.stateful.ordinals if top and top.stateful else None
+        return [pod for pod in pods if kept is not None and ordinal(pod) not in kept]
+
+    def _of_deployment(self, rollout: Rollout, top: Controller, served: int) -> Rollout:
+        rollout = replace(rollout, missing=top.replicas - served, ages=self._ages(rollout.old))
+        if top.min_available is None:
+            return replace(rollout, course=Course.PAUSED, is_adjustable=True)
+        if len(rollout.old) + served > top.min_available or rollout.missing <= 0:
+            return rollout  # the controller removes an old pod once these are available
+        unavailable = top.replicas - top.min_available
+        return replace(rollout, course=Course.STANDS, unavailable=unavailable, is_adjustable=True)
+
+    def _of_stateful_set(self, rollout: Rollout, top: Controller, live: Sequence[Pod]) -> Rollout:
+        state, limit = self._state, top.max_unavailable(self._state.options.kubernetes_version)
+        lost = [
+            pod for pod in (*live, *rollout.ending) if waits(state, pod) or is_stuck(state, pod, self._now)
+        ]
+        if not top.parallel:
+            goes_on = False  # a waiting member stops it, whatever its ordinal
+        elif limit is None:
+            goes_on = max(map(ordinal, rollout.old)) > max(map(ordinal, rollout.waiters))
+        else:
+            goes_on = len(lost) < limit
+        placed = sum(not waits(state, pod) for pod in live) - sum(not waits(state, p) for p in rollout.old)
+        return replace(
+            rollout,
+            course=Course.GOES_ON if goes_on else Course.STANDS,
+            missing=max(top.replicas - placed, len(rollout.old) + len(rollout.waiters)),
+            unavailable=limit or 1,
+            is_adjustable=top.parallel and limit is not None,
+            in_batches=not top.parallel,
+        )
+
+    def _surges(self, rollout: Rollout) -> bool:
+        return not targets(rollout.waiters).isdisjoint(pod.node_name for pod in rollout.old)
+
+    def _is_available(self, pod: Pod, top: Controller) -> bool:
+        since = parse_time(pod.replica.ready_since) or 0.0
+        return bool(pod.node_name) and pod.ready and (not top.min_ready or since + top.min_ready < self._now)
+
+    def _read(self, ref: Ref | None) -> Controller | None:
+        controller, is_outdated = self._objects.controller(ref, self._since) if ref else (None, False)
+        if is_outdated:
+            raise NotReady(())
+        return controller
+
+    def _ages(self, old: Sequence[Pod]) -> dict[str, str]:
+        """Find when each ReplicaSet was created. Its oldest pod stands in for one that cannot be read."""
+        oldest = {pod.controller: pod for pod in sorted(old, key=lambda pod: pod.meta.created, reverse=True)}
+        known = {name: self._read(controller_of(pod)) for name, pod in oldest.items() if len(oldest) > 1}
+        return {name: (made_by or oldest[name]).meta.created for name, made_by in known.items()}
+
+    def _current(self, live: list[Pod], top: Controller | None) -> Hashable:
+        """The revision to which the workload rolls. Without its objects, that of the youngest waiting pod."""
+        youngest = sorted(live, key=lambda pod: (waits(self._state, pod), pod.meta.created), reverse=True)
+        one_each = {revision_of(pod): pod for pod in youngest}
+        for revision, pod in one_each.items():
+            if top is not None and top.kind == "Deployment":
+                made_by = self._read(controller_of(pod))
+                if made_by is None or made_by.digest == top.digest:
+                    return revision
+            elif top is None or top.revision is None or top.revision in pod.labels.items():
+                return revision
+        return None
+
+
+def targets(pods: Sequence[Pod]) -> set[str]:
+    """The nodes that a DaemonSet has made these pods for."""
+    terms = (term for pod in pods if pod.node_affinity for term in pod.node_affinity.terms)
+    return {name for term in terms for requirement in term.fields for name in requirement.values}

@@ -1,0 +1,93 @@
+"""Finds the remedies for a DaemonSet. Each node is a rollout of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.keys import some
+from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.rollouts import wording
+from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices, higher_limits, rivals_of
+from sharing_affinity.engine.features.rollouts.course import Rollout, targets
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal, Uncordoned
+from sharing_affinity.engine.features.rollouts.wording import Remedy
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.locks import DeviceId
+
+
+class DaemonSetRemedies:
+    """Methods raise what `Rehearsal` raises."""
+
+    def __init__(self, state: ClusterState, placer: Placer, rollout: Rollout, now: float) -> None:
+        self._state, self._placer, self._rollout, self._now = state, placer, rollout, now
+        self._waiter = rollout.waiters[0]
+
+    def find(self) -> Steps[list[Remedy]]:
+        """With a surge, the old pod stays until the new one runs."""
+        state, rollout, nodes = self._state, self._rollout, dict(self._state.nodes)
+        old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.waiters)
+        surges, rivals = not waiting.isdisjoint(old), rivals_of(state, self._placer, [rollout], self._now)
+        stopped: dict[str, set[DeviceId]] = {}
+        lacking: dict[str, int] = {}
+        fit_alone, for_rivals = True, 0
+        uncordoned: Uncordoned | None = Uncordoned(set(), set())
+        for name in sorted(rollout.nodes & nodes.keys()):
+            yield
+            if name not in state.nodes or name in state.down_nodes:
+                continue
+            with self._rehearsal(None) as rehearsal:
+                if surges and rehearsal.arrive(nodes[name], patient=True):
+                    continue
+                rehearsal.leave(filter(None, [old.get(name)]))
+                fits = rehearsal.arrive(nodes[name], patient=True) is not None
+            fit_alone &= fits
+            if surges or not fits:
+                node, leaving = nodes[name], None if surges else old.get(name)
+                stopped[name] = devices = self._devices_on(node, leaving, cleaned=True)
+                supply = CleanDevices(state, self._placer, [rollout], node, self._now, rivals).with_rivals()
+                has_rivals = bool(supply.count)
+                supply.add(self._waiter, 1)
+                more = supply.held_by(rollout.workload.namespace) - len(devices) if state.lock_limits else 0
+                for_rivals = max(for_rivals, more)
+                if more > 0 or not self._devices_on(node, leaving, cleaned=False):
+                    lacking[name] = max(supply.count, len(devices))
+                if has_rivals or not (uncordoned and self._uncordon(node, leaving, uncordoned)):
+                    uncordoned = None
+        if waiting.isdisjoint(stopped):
+            return []
+        found = [Remedy(wording.uncordon(uncordoned))] if uncordoned else []
+        if all(stopped.values()):
+            needed = [device[0] for devices in stopped.values() for device in devices]
+            add = f"add {sum(lacking.values())} clean device(s) on node(s) {some([*lacking], 8)}"
+            limits = higher_limits(state, self._waiter, len(needed) + for_rivals, set(needed), self._now)
+            if steps := [add] * bool(lacking) + [wording.raise_limits(limits)] * bool(limits):
+                found.append(Remedy(" and ".join(steps)))
+        if surges and fit_alone:
+            found.append(Remedy("set maxSurge to 0 and maxUnavailable to 1", max(rollout.down, 1)))
+        return found
+
+    @contextmanager
+    def _rehearsal(self, leaving: Pod | None) -> Iterator[Rehearsal]:
+        with WhatIf(self._state) as world:
+            rehearsal = Rehearsal(self._state, self._placer, world, self._waiter, self._now)
+            rehearsal.leave((*self._rollout.ending, *filter(None, [leaving])))
+            yield rehearsal
+
+    def _devices_on(self, node: Node, leaving: Pod | None, *, cleaned: bool) -> set[DeviceId]:
+        """What a new pod would get on a node without a lock limit."""
+        with self._rehearsal(leaving) as rehearsal:
+            rehearsal.limit(None)
+            if cleaned:
+                rehearsal.clean(node, of_pods=False)
+            move = rehearsal.arrive(node)
+        return {device for device, _ in move.holds} if move is not None else set()
+
+    def _uncordon(self, node: Node, leaving: Pod | None, uncordoned: Uncordoned) -> bool:
+        """Add the cordons that keep a new pod off a node. A lock limit would count for all nodes together."""
+        with self._rehearsal(leaving) as rehearsal:
+            rehearsal.uncordoned = uncordoned
+            return not rehearsal.is_limited and rehearsal.uncordon_for(self._waiter, node)

@@ -1,0 +1,193 @@
+"""Plays rollouts to their end in a `Rehearsal`, and finds the least relief with which they get there.
+
+Whenever nothing moves, the play gets a little more of one `Relief`. Where chance decides which old pod leaves
+next, the worst one does. Several rollouts race for room, so they are played in several orders.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.rollouts.costs import cost_of, device_of
+from sharing_affinity.engine.features.rollouts.course import Rollout, ordinal
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.workloads.removal_order import removal_key
+from sharing_affinity.locks import DeviceId
+
+ANY_NODE: Final = ""
+
+
+@dataclass(slots=True, eq=False)
+class Part:
+    """One rollout in a play. ``old`` has its remaining old pods, the next one last."""
+
+    rollout: Rollout
+    old: list[Pod]
+    unplaced: int
+    unavailable: int
+    in_batches: bool
+    has_room: dict[str, None] = field(default_factory=lambda: {ANY_NODE: None})
+    """The nodes that may have got room since a new pod last found none."""
+
+    @property
+    def waiter(self) -> Pod:
+        return self.rollout.waiters[0]
+
+    @property
+    def down(self) -> int:
+        return self.unplaced - len(self.old)
+
+
+class Relief:
+    """What a remedy gives to rollouts. This one gives nothing. It lasts for all orders of a play."""
+
+    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+        """Give what earlier orders have needed."""
+
+    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+        """Give a little more to these rollouts. Returns whether that was possible."""
+        return False
+
+    def place(self, part: Part) -> bool:
+        """Find room for a new pod outside of the cluster."""
+        return False
+
+
+class Play:
+    """``rollouts`` have to finish, and ``rivals`` only compete for new room.
+
+    ``by_device``: as if all old pods asked for deletion costs. Methods raise what `Rehearsal` raises.
+    """
+
+    def __init__(
+        self,
+        state: ClusterState,
+        placer: Placer,
+        rollouts: Sequence[Rollout],
+        rivals: Sequence[Rollout],
+        now: float,
+        *,
+        by_device: bool,
+    ) -> None:
+        self._state, self._placer, self._now, self._by_device = state, placer, now, by_device
+        self.rollouts, self._all = rollouts, [*rollouts, *rivals]
+        self.closed: Collection[DeviceId] = ()
+        """The devices that no new pod gets."""
+        self._orders: dict[Ref, list[Pod]] = {}
+
+    @contextmanager
+    def rehearsal(self) -> Iterator[Rehearsal]:
+        first, *others = (one.waiters[0] for one in self._all)
+        with WhatIf(self._state) as world:
+            rehearsal = Rehearsal(self._state, self._placer, world, first, self._now, others)
+            rehearsal.closed.update(self.closed)
+            rehearsal.leave(pod for one in self._all for pod in one.ending)
+            yield rehearsal
+
+    def finishes(self, relief: Relief) -> Steps[bool]:
+        """Let the relief grow until it is enough in every order."""
+        count = len(self._all)
+        orders = [(first, False) for first in range(count)] + [(0, True)] * (count > 1)
+        enough, turn = 0, 0
+        while enough < len(orders):
+            yield
+            if (grown := (yield from self._once(relief, *orders[turn % len(orders)]))) is None:
+                return False
+            enough, turn = 0 if grown and count > 1 else enough + 1, turn + 1
+        return True
+
+    def _once(self, relief: Relief, first: int, in_turns: bool) -> Steps[bool | None]:
+        """Returns whether the relief has grown, or None if it cannot grow enough."""
+        with self.rehearsal() as rehearsal:
+            parts = [
+                Part(one, self._in_order(rehearsal, one), one.missing, one.unavailable, one.in_batches)
+                for one in self._all
+            ]
+            relief.begin(rehearsal, parts)
+            needed, grown = parts[: len(self.rollouts)], False
+            while stopped := [part for part in needed if part.unplaced]:
+                moved = False
+                for part in parts[first:] + parts[:first]:
+                    # The room that a workload leaves is kept for it, and for those on the same devices.
+                    told = needed if part in needed else [part]
+                    while (part.unplaced or len(parts) > 1) and self._step(rehearsal, relief, part, told):
+                        moved = True
+                        yield from rehearsal.pause()
+                        if in_turns:
+                            break
+                if not moved:
+                    if not relief.grow(rehearsal, stopped):
+                        return None
+                    grown = True
+        return grown
+
+    def _step(self, rehearsal: Rehearsal, relief: Relief, part: Part, told: Sequence[Part]) -> bool:
+        """Place a new pod, or else let old pods leave."""
+        if part.unplaced and (relief.place(part) or self._arrive(rehearsal, part)):
+            part.unplaced = 0 if rehearsal.shares_claim(part.waiter) else part.unplaced - 1
+            return True
+        count = part.unavailable * (part.down <= 0) if part.in_batches else int(part.down < part.unavailable)
+        leaving = [part.old.pop() for _ in range(min(count, len(part.old)))]
+        rehearsal.leave(leaving)
+        # Only their nodes have more room. A lock limit, or at the end rules between pods, may open others.
+        anywhere = rehearsal.is_limited or not (part.old or rehearsal.is_local)
+        for other in told:
+            other.has_room |= {ANY_NODE if anywhere else pod.node_name: None for pod in leaving}
+        return bool(leaving)
+
+    def _arrive(self, rehearsal: Rehearsal, part: Part) -> bool:
+        for name in list(part.has_room):
+            node = self._state.nodes.get(name)
+            if (node or name == ANY_NODE) and rehearsal.arrive(node, like=part.waiter):
+                return True
+            del part.has_room[name]
+        return False
+
+    def _in_order(self, rehearsal: Rehearsal, rollout: Rollout) -> list[Pod]:
+        """List the old pods, the one that leaves first at the end."""
+        if rollout.workload not in self._orders:
+            key = (
+                self._turn(rehearsal, rollout) if rollout.kind == "Deployment" else lambda pod: -ordinal(pod)
+            )
+            self._orders[rollout.workload] = sorted(rollout.old, key=key)[::-1]
+        return list(self._orders[rollout.workload])
+
+    def _turn(self, rehearsal: Rehearsal, rollout: Rollout) -> Callable[[Pod], tuple[object, ...]]:
+        state, ledger = self._state, self._state.ledger
+        usable = {
+            node.name for node in rehearsal.may_use((p.node_name for p in rollout.old), rollout.waiters[0])
+        }
+        leaving = {
+            c.meta.uid for one in (rollout, *self.rollouts) for p in one.old for c in state.claims_of(p)
+        }
+        seen: Counter[tuple[DeviceId, ...]] = Counter()
+
+        def turn(pod: Pod) -> tuple[object, ...]:
+            devices = devices_of(state, pod)
+            holders = {hold.uid for device in devices for hold in ledger.occupancy(device).holds}
+            helps = pod.node_name in usable and holders <= leaving
+            seen[devices] += 1
+            cost, age = pod.replica.cost, rollout.ages.get(pod.controller, "")
+            gets_cost = cost is None and (self._by_device or pod.replica.by_device)
+            if gets_cost and (device := device_of(state, pod)) and (cost := cost_of(state, device)) is None:
+                # Devices without a cost get the lowest ones, in an order that is not known.
+                return *removal_key(pod, age, -1 << 31), helps, -len(holders), device
+            return *removal_key(pod, age, cost or 0), helps, -seen[devices], ()
+
+        return turn
+
+
+def devices_of(state: ClusterState, pod: Pod) -> tuple[DeviceId, ...]:
+    return tuple(
+        device for claim in state.claims_of(pod) for device in state.ledger.devices_of(claim.meta.uid)
+    )

@@ -1,0 +1,104 @@
+"""What remedies give to a :mod:`play`: more replicas down, clean devices, a higher limit, or no cordon."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
+from sharing_affinity.engine.features.rollouts.course import Rollout
+from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Part, Relief, devices_of
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal, Uncordoned
+from sharing_affinity.engine.state.cluster_state import ClusterState
+
+
+class MoreUnavailable(Relief):
+    """A higher maxUnavailable. A StatefulSet that would not follow it has all old pods deleted."""
+
+    def __init__(self, state: ClusterState, rollouts: Sequence[Rollout]) -> None:
+        self._devices = {pod.key: devices_of(state, pod) for one in rollouts for pod in one.old}
+        self.numbers: dict[Ref, int] = {}
+
+    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+        for part in parts:
+            if part.rollout.workload in self.numbers:
+                self._set(part, self.numbers[part.rollout.workload])
+
+    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+        if not (parts := [part for part in stopped if part.old]):
+            return False
+        if len(parts) > 1:  # the device that is nearest to being clean goes first
+            holders = Counter(self._devices[pod.key] for part in parts for pod in part.old)
+            parts.sort(key=lambda part: holders[self._devices[part.old[-1].key]])
+        self._set(parts[0], parts[0].down + 1 if parts[0].rollout.is_adjustable else parts[0].rollout.missing)
+        return True
+
+    def _set(self, part: Part, number: int) -> None:
+        self.numbers[part.rollout.workload] = part.unavailable = number
+        part.in_batches = False
+
+
+class MoreDevices(Relief):
+    """Clean devices. ``count`` has all, and ``locked`` those that the namespace of ``waiter`` would lock."""
+
+    def __init__(self, clean: CleanDevices, waiter: Pod) -> None:
+        self._clean, self._waiter, self._supply = clean, waiter, clean.with_rivals()
+        self.count = self._most = self._supply.count
+        self.has_rivals = bool(self._supply.held_by(waiter.meta.namespace))
+        """Whether other pods of the namespace compete for its lock limit."""
+        self._locked = self._pods = self.pods = 0
+        """``pods`` is the number of the waiter's copies on these devices."""
+
+    @property
+    def locked(self) -> int:
+        return max(self._locked, self._supply.held_by(self._waiter.meta.namespace))
+
+    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+        self._locked, self._pods, self._supply = self.locked, 0, self._clean.with_rivals()
+        self._supply.most = self._most
+
+    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+        self._supply.most = self._most = self._most + 1
+        return any(self._clean.need_of(part.waiter) for part in stopped)
+
+    def place(self, part: Part) -> bool:
+        if not self._supply.take(part.waiter):
+            return False
+        self._pods += part.waiter is self._waiter
+        self.count, self.pods = max(self.count, self._supply.count), max(self.pods, self._pods)
+        return True
+
+
+class HigherLimits(Relief):
+    """Other lock limits for the namespace."""
+
+    def __init__(self, limits: Mapping[str, int]) -> None:
+        self._limits = limits
+
+    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+        rehearsal.limit(self._limits)
+
+
+class NoCordon(Relief):
+    """Cordoned nodes and devices, one after the other. The pending pods in ``rivals`` come first."""
+
+    def __init__(self, rivals: Sequence[Sequence[Pod]]) -> None:
+        self._rivals, self.uncordoned = rivals, Uncordoned(set(), set())
+        self._parts: Sequence[Part] = ()
+
+    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+        rehearsal.uncordoned, self._parts = self.uncordoned, parts
+        for pods in self._rivals:
+            for _ in pods:
+                if not (rehearsal.arrive(like=pods[0]) or self._open(rehearsal, pods[0], arrives=True)):
+                    break
+
+    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+        for part in self._parts:
+            part.has_room[ANY_NODE] = None
+        return any(self._open(rehearsal, part.waiter, arrives=False) for part in stopped)
+
+    def _open(self, rehearsal: Rehearsal, pod: Pod, *, arrives: bool) -> bool:
+        return rehearsal.uncordon_for(pod) and (not arrives or rehearsal.arrive(like=pod) is not None)

@@ -1,0 +1,195 @@
+"""Says why the pods of a workload wait, if a rollout is the reason.
+
+"Cannot finish" needs a proof: no new pod fits even if all that is under way frees its room at once. That is
+every pod that is ending or ends by itself, the victims of plans, and the old pods of every rollout that can
+still go on. A rollout of which the rules are not known can go on. No feature may be at work for the pod.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from math import inf
+from typing import Final
+
+from sharing_affinity.allocator import Abort, NodeError
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
+from sharing_affinity.engine.features.rollouts.course import Course, Courses, Rollout, waits
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts.remedies import Remedies
+from sharing_affinity.engine.features.rollouts.wording import titles
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.stuck import is_stuck
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.workloads.objects import service_of
+
+NEW: Final = 15.0
+"""Seconds after a pod's creation within which the features may not have decided yet what to do for it."""
+_STAYING: Final = (Course.PAUSED, Course.ON_DELETE)
+
+
+class Verdict:
+    """For one workload, with controllers that were read ``since``. Methods raise `NotReady`."""
+
+    def __init__(self, state: ClusterState, placer: Placer, workload: Ref, since: float, now: float) -> None:
+        self._state, self._placer, self._workload, self._now = state, placer, workload, now
+        objects, self._courses = state.workload_objects, Courses(state, since, now)
+        self.own = self._courses.of(workload) if objects.has_revisions(workload) else None
+        pods = self.own.waiters if self.own else [p for p in objects.pods_of(workload) if waits(state, p)]
+        self._waiters = sorted(pods, key=lambda pod: pod.key)
+        self.played = 0
+        """How many pods the search for the finding has let leave, as a measure of its cost."""
+
+    def find(self) -> Steps[Finding | None]:
+        with suppress(Abort, NodeError):
+            if self._waiters and not (self.own and self.own.course is Course.GOES_ON):
+                return (yield from self._finding())
+        return None
+
+    def _finding(self) -> Steps[Finding | None]:
+        own, others = self.own, list[Rollout]()
+        if self._gets_help(self._waiters):
+            return None
+        for workload in self._state.workload_objects.rolling():
+            if workload != self._workload and (rollout := self._courses.of(workload)):
+                others.append(rollout)
+                yield
+        standing = [one for one in others if self._stands(one)]
+        moving = [one for one in others if one not in standing and one.course not in _STAYING]
+        with self._rehearsal(standing) as rehearsal:
+            if (yield from self._let_end(rehearsal)):
+                return None
+            if (yield from self._let_go_on(rehearsal, moving, standing)):
+                standing = []
+            else:
+                moving = []
+        if moving:
+            first = yield from self._in_the_way([one for one in moving if one.waiters or own])
+            return Cause.OTHER_ROLLOUT(workload=first.title) if first else None
+        if own is None:
+            if first := (yield from self._in_the_way(standing)):
+                name = f"{first.kind.lower()}/{first.workload.name}"
+                return Cause.OTHER_STALLED(workload=first.title, name=name)
+            return None
+        self.played += len(own.old)
+        if own.course in (Course.UNKNOWN, Course.ON_DELETE):
+            return (yield from self._without_verdict(own))
+        remedies = Remedies(self._state, self._placer, own, standing, self._now)
+        if not (advice := (yield from remedies.find())):
+            return None
+        if own.course is Course.PAUSED:
+            return Cause.PAUSED_ROLLOUT(name=own.workload.name)
+        sharers = f"; old pods of {titles(remedies.sharers)} are in the way too" if remedies.sharers else ""
+        return Cause.STALLED(kind=own.kind, name=own.workload.name, others=sharers, remedies=advice)
+
+    @contextmanager
+    def _rehearsal(self, rollouts: Iterable[Rollout]) -> Iterator[Rehearsal]:
+        others = [waiter for rollout in rollouts for waiter in rollout.waiters[:1]]
+        with WhatIf(self._state) as world:
+            yield Rehearsal(self._state, self._placer, world, self._waiters[0], self._now, others)
+
+    # --- what is under way ---
+
+    def _gets_help(self, waiters: Sequence[Pod]) -> bool:
+        is_new = max(parse_time(pod.meta.created) or inf for pod in waiters) > self._now - NEW
+        return any(feature.is_at_work_for(waiters, is_new, self._now) for feature in self._state.features)
+
+    def _stands(self, rollout: Rollout) -> bool:
+        if rollout.course is not Course.STANDS or self._gets_help(rollout.waiters):
+            return False
+        if rollout.kind != "DaemonSet":
+            return True
+        # On other nodes it may go on, when a new pod has become available.
+        pods = self._state.workload_objects.pods_of(rollout.workload)
+        lost = sum(waits(self._state, pod) or is_stuck(self._state, pod, self._now) for pod in pods)
+        return rollout.down <= lost and all(is_stuck(self._state, pod, self._now) for pod in rollout.ending)
+
+    def _let_end(self, rehearsal: Rehearsal) -> Steps[bool]:
+        """Take the pods away that end anyway. Returns whether the workload then has room."""
+        state, matching = self._state, rehearsal.matching_nodes()
+        victims = {uid for plan in state.reservations.by_waiter.values() for uid in plan.victims}
+        shrinking = {service_of(state.pods[key]) for key in state.terminating}
+        for workload in sorted(one for one in shrinking if one and one.kind == "StatefulSet"):
+            victims.update(pod.meta.uid for pod in self._courses.surplus(workload))
+        for name in list(state.nodes):
+            pods = list(filter(None, map(state.pods.get, rehearsal.pods_on(name))))
+            ending = [
+                pod for pod in pods if pod.ends_by_itself or pod.meta.deleting or pod.meta.uid in victims
+            ]
+            if ending and (name in matching or any(pod.claims for pod in pods)):
+                self.played += len(ending)
+                rehearsal.leave(ending)
+                # Each pod of a DaemonSet needs its own node.
+                if self._workload.kind != "DaemonSet" and rehearsal.fits(self._waiters[0], name):
+                    return True
+            yield from rehearsal.pause()
+        return (yield from self._has_room(rehearsal, self._waiters, self._workload, all_pods=True))
+
+    def _let_go_on(self, rehearsal: Rehearsal, moving: list[Rollout], standing: list[Rollout]) -> Steps[bool]:
+        """Take the old pods of ``moving`` away. Rollouts that then have room change to that list.
+
+        Returns whether the workload has room in the end.
+        """
+        batch = list(moving)
+        while True:
+            for pod in (pod for rollout in batch for pod in rollout.old):
+                self.played += 1
+                rehearsal.leave([pod])
+                yield from rehearsal.pause()
+            if batch and (yield from self._has_room(rehearsal, self._waiters, self._workload, all_pods=True)):
+                return True
+            batch = []
+            for rollout in list(standing):
+                if (yield from self._has_room(rehearsal, rollout.waiters, rollout.workload, all_pods=False)):
+                    standing.remove(rollout)
+                    batch.append(rollout)
+            if not batch:
+                return False
+            moving += batch
+
+    def _has_room(
+        self, rehearsal: Rehearsal, waiters: Sequence[Pod], of: Ref, *, all_pods: bool
+    ) -> Steps[bool]:
+        """Check whether all waiting pods fit, or any. They differ only for a DaemonSet."""
+        for waiter in waiters if of.kind == "DaemonSet" else waiters[:1]:
+            yield from rehearsal.pause()
+            if bool(rehearsal.fits(waiter)) != all_pods:
+                return not all_pods
+        return all_pods
+
+    # --- what the workload is told without a verdict ---
+
+    def _in_the_way(self, rollouts: Iterable[Rollout]) -> Steps[Rollout | None]:
+        """Find a rollout of the namespace whose old pods keep the workload out.
+
+        If the workload does not roll itself, there has to be room for it after that rollout.
+        """
+        near = [one for one in rollouts if one.workload.namespace == self._workload.namespace]
+        with self._rehearsal(near) as rehearsal:
+            for pod in (pod for rollout in near for pod in (*rollout.old, *rollout.ending)):
+                rehearsal.leave([pod])
+                yield from rehearsal.pause()
+            for rollout in near if self.own is None else ():
+                if not (yield from rehearsal.replace(rollout)):
+                    return None
+            node = rehearsal.fits(self._waiters[0]) if near else ""
+        there = (one for one in near if any(pod.node_name == node for pod in one.old))
+        return next(there, near[0]) if node else None
+
+    def _without_verdict(self, own: Rollout) -> Steps[Finding | None]:
+        with self._rehearsal(()) as rehearsal:
+            for pod in (*own.old, *own.ending):
+                rehearsal.leave([pod])
+                yield from rehearsal.pause()
+            node = self._state.nodes.get(rehearsal.fits(own.waiters[0]))
+        if node is None:
+            return None
+        devices = CleanDevices(self._state, self._placer, [own], node, self._now).with_rivals()
+        devices.add(own.waiters[0], len(own.waiters))
+        return Cause.OWN_OLD_PODS(workload=own.title, pods=len(own.old), devices=max(devices.count, 1))

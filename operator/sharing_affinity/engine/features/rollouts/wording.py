@@ -1,0 +1,56 @@
+"""The texts of remedies. The manual has a table of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
+from sharing_affinity.engine.features.rollouts.course import Rollout
+from sharing_affinity.engine.features.rollouts.rehearsal import Uncordoned
+
+
+class Remedy(NamedTuple):
+    """``down`` is 0 if the remedy ends no pod that the strategies would not end anyway."""
+
+    text: str
+    down: int = 0
+
+    def __str__(self) -> str:
+        return f"{self.text} (up to {self.down} replica(s) down)" if self.down else self.text
+
+
+def advice(remedies: Iterable[Remedy], annotated: Sequence[Rollout] = ()) -> str:
+    """List remedies, the least harmful first. Before any of them, ``annotated`` need the annotation."""
+    listed = ", or ".join(map(str, sorted(dict.fromkeys(remedies), key=lambda remedy: remedy.down)))
+    if not annotated:
+        return listed
+    first = f"annotate the pods of {titles(annotated)} with {DELETE_BY_DEVICE_ANNOTATION}=true"
+    return f"{first}; once they have a deletion cost, {listed}"
+
+
+def titles(rollouts: Iterable[Rollout]) -> str:
+    return " and ".join(rollout.title for rollout in rollouts)
+
+
+def max_unavailable(rollout: Rollout, number: int, *, named: bool) -> str:
+    return f"set maxUnavailable{f' of {rollout.title}' * named} to {number}"
+
+
+def all_at_once(rollout: Rollout, *, named: bool) -> str:
+    if rollout.kind == "Deployment":
+        return "use the strategy Recreate" + f" for {rollout.title}" * named
+    pods = f"{len(rollout.old)} old pod(s)"
+    return f"delete the {pods} of {rollout.title} at once" if named else f"delete its {pods} at once"
+
+
+def raise_limits(limits: Mapping[str, int]) -> str:
+    higher = " and ".join(f"to {limit} for driver {driver}" for driver, limit in limits.items())
+    return f"have the namespace's lock limit raised {higher}"
+
+
+def uncordon(uncordoned: Uncordoned) -> str:
+    devices = ["/".join(device[1:]) for device in sorted(uncordoned.devices)]
+    names = {"node": sorted(uncordoned.nodes), "device": devices}
+    return " and ".join(f"uncordon {what}(s) {some(listed, 8)}" for what, listed in names.items() if listed)

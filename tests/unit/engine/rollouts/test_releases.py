@@ -1,0 +1,128 @@
+"""Several workloads of a namespace change their setting together."""
+
+import pytest
+from harness.rollout_dumps import rolling
+from harness.rollouts import Rolling, annotate, down, nodes, recreate, remedies, unavailable
+
+from sharing_affinity.api.findings import Cause
+
+
+def release(names, node_names=("n1",), each=2, slots="16", **new):
+    """Each Deployment has pods on each node, and a waiting pod with the subnet b, or that in ``new``."""
+    world = Rolling(*nodes(*node_names, slots=slots))
+    for name in names:
+        world.declare("Deployment", name, replicas=each * len(node_names), strategy=rolling(1, 0))
+        for number, node in enumerate(node_names * each):
+            assert world.replica(f"{name}-{number}", "a", node=node)
+    for name in names:
+        assert not world.replica(f"{name}-new", new.get(name, "b"))
+    return world
+
+
+def test_equal_values_need_one_device_and_the_message_names_the_others():
+    world = release(["web", "api", "db"])
+    names = ("Deployment web", "Deployment api", "Deployment db")
+    assert remedies(world) == [
+        "add 1 clean device(s)",
+        down(" and ".join(f"set maxUnavailable of {name} to 2" for name in names), 6),
+        down(" and ".join(f"use the strategy Recreate for {name}" for name in names), 6),
+    ]
+    assert (
+        "; old pods of Deployment api and Deployment db are in the way too; "
+        in world.answers["web-new"].message
+    )
+    assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
+
+
+def test_different_values_need_a_device_each():
+    assert remedies(release(["web", "api"], api="c")) == ["add 2 clean device(s)"]
+
+
+def test_all_of_them_get_the_annotation():
+    found = remedies(release(["web", "api"], ("n1", "n2", "n3", "n4"), slots="4"))
+    numbers = "set maxUnavailable of Deployment web to 6 and set maxUnavailable of Deployment api to 6"
+    assert found[:2] == [f"{annotate('web', 'api')}add 3 clean device(s)", down(numbers, 12)]
+
+
+def test_a_pending_pod_with_equal_values_needs_no_device_of_its_own():
+    world = release(["web"])
+    assert not world.start("equal", "b")
+    assert remedies(world)[0] == "add 1 clean device(s)"
+
+
+def test_a_rollout_on_other_devices_is_not_named_but_competes():
+    world = Rolling(*nodes("n1", "n2"))
+    for name, node in (("web", "n1"), ("api", "n2")):
+        world.declare("Deployment", name, replicas=3, strategy=rolling(1, 0))
+        assert all(world.replica(f"{name}-{number}", "a", node=node) for number in range(3))
+    assert not world.replica("web-new", "b")
+    assert not world.replica("api-new", "b")
+    assert remedies(world) == ["add 2 clean device(s)", unavailable(3), recreate(3)]
+    assert "api" not in world.answers["web-new"].message
+
+
+@pytest.mark.parametrize("first", [True, False], ids=["it came first", "it came later"])
+def test_a_workload_without_old_pods_is_told_which_rollout_is_in_the_way(first):
+    world = Rolling(*nodes("n1", slots="16"))
+    world.declare("Deployment", replicas=2, strategy=rolling(1, 0))
+    world.fill("a", n1=2)
+    for name in ("db-new", "web-new") if first else ("web-new", "db-new"):
+        assert not world.replica(name, "b")
+        world.wait(30)
+    assert remedies(world, "db-new")
+    assert world.answers["db-new"].message.startswith(
+        "old pods of Deployment web are in the way, and its rollout cannot"
+    )
+    world.end("web-new")
+    world.wait(6)
+    assert world.answers["db-new"].stall is None
+
+
+def test_it_is_not_told_so_if_the_rollout_would_leave_it_no_room():
+    world = release(["web"])
+    assert not world.replica("db-new", "c")
+    assert remedies(world, "db-new") is None
+
+
+def under_way(namespace="default", **spec):
+    """The new pod of api has a device, and its old pod the one that web needs."""
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
+    world.fill("a", n1=3)
+    world.declare("Deployment", "api", **{"replicas": 1, "strategy": rolling(1, 0), **spec})
+    assert world.replica("api-0", "c", node="n2", namespace=namespace)
+    assert world.replica("api-new", "d", node="n3", namespace=namespace)
+    assert not world.replica("web-new", "b")
+    return world
+
+
+def test_another_rollout_that_is_under_way_may_free_a_device():
+    world = under_way()
+    assert remedies(world) == ["wait until it has finished"]
+    assert world.answers["web-new"].message.startswith("old pods of Deployment api are in the way")
+    world.end("api-0")
+    world.wait(40)
+    assert world.devices("web-new")
+
+
+def test_a_rollout_of_another_namespace_counts_but_is_not_named():
+    world = under_way("elsewhere")
+    assert remedies(world) is None
+    assert "api" not in world.answers["web-new"].message
+
+
+def test_a_paused_rollout_frees_nothing():
+    world = under_way(paused=True)
+    assert remedies(world)
+    assert world.answers["web-new"].stall.cause is Cause.STALLED
+
+
+def test_a_rollout_that_waits_for_a_job_is_under_way_for_others_too():
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    for name, node in (("web", "n1"), ("api", "n2")):
+        world.declare("Deployment", name, replicas=1, strategy=rolling(1, 0))
+        assert world.replica(f"{name}-0", name, node=node)
+    assert world.start("job", "j", owner="Job/job")
+    assert not world.replica("web-new", "b", node="n2")
+    assert not world.replica("api-new", "c", node="n3")
+    assert remedies(world) == ["wait until it has finished"]
