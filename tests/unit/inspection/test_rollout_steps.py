@@ -123,11 +123,11 @@ def test_the_pods_of_a_stopped_rollout_are_told_a_remedy_that_ends_it(cli):
     dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 4).run("n2/a", 4)
     manifest = workload("Deployment", "w", "b", replicas=8)
     _, out, _ = cli.run("simulate", "-o", "json", "-f", dump.file(manifest))
-    assert f"{annotate('w')}add 1 clean device(s), or {unavailable(4)}" in out
+    assert f"{annotate('w')}add 1 clean device(s), or {unavailable(5)}" in out
     for raw in dump.objects:
         if raw["kind"] == "Pod":  # as the operator would write them
             raw["metadata"]["annotations"] = {DELETION_COST: f"-{raw['spec']['nodeName'][1]}"}
-    assert dump.apply(strategy=rolling(0, 4)) == ""
+    assert dump.apply(strategy=rolling(0, 5)) == ""
 
 
 def test_recreate_keeps_the_device_from_a_waiting_pod(cli):
