@@ -8,7 +8,7 @@
    none may lock it against one of higher priority.
 4. The reservation ends `KEPT_FOR` seconds and minReadySeconds after the last progress, and `LONGEST` seconds
    after the pod has gone. Progress is a pod of the workload that ends or starts, or an ending pod of another
-   workload on the device.
+   workload on the device. So is a starting pod of a workload whose old pods have yet to leave the device.
 5. A namespace reserves no more devices than its lock limit allows.
 
 Every replica follows the pods, so a new leader has the same reservations. A new process has only those whose
@@ -239,8 +239,32 @@ class Restarts:
             progress.min_ready = getattr(views.get(workload), "min_ready", progress.min_ready)
         if self._state.down_nodes:
             self._forget_down_nodes(now)
+        self._follow_neighbours(now)
         self._release([kept for kept in self._all() if now >= kept.until()])
         self._trim(now)
+
+    def _follow_neighbours(self, now: float) -> None:
+        """Keep the shares of a quick rollout while a slower one is on its way to the same device."""
+        state, objects, is_starting = self._state, self._state.workload_objects, dict[Ref, bool]()
+        for kept in self._all():
+            if not kept.until() - KEPT_FOR / 2 < now < kept.until():
+                continue
+            claims = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(kept.devices[0]).holds)
+            pods = (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ()))
+            for other in {one for one in map(service_of, pods) if one and one != kept.owner}:
+                if other not in is_starting:
+                    is_starting[other] = objects.has_revisions(other) and self._has_starting_pod(other, now)
+                if is_starting[other]:
+                    kept.progress.until = max(kept.progress.until, now)
+
+    def _has_starting_pod(self, workload: Ref, now: float) -> bool:
+        objects = self._state.workload_objects
+        min_ready = getattr(objects.views.get(workload), "min_ready", 0)
+        for pod in objects.pods_of(workload):
+            since = parse_time(pod.replica.ready_since if pod.ready else pod.started) or -inf
+            if pod.node_name and not _ends(pod) and now < since + (min_ready if pod.ready else STARTING):
+                return True
+        return False
 
     def _forget_down_nodes(self, now: float) -> None:
         """Await no pod on a node that is down, and keep no device there."""
