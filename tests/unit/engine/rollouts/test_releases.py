@@ -5,6 +5,7 @@ from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, annotate, down, nodes, recreate, remedies, unavailable
 
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.workloads.objects import Answers
 
 
 def release(names, node_names=("n1",), each=2, slots="16", **new):
@@ -40,8 +41,8 @@ def test_different_values_need_a_device_each():
 
 def test_all_of_them_get_the_annotation():
     found = remedies(release(["web", "api"], ("n1", "n2", "n3", "n4"), slots="4"))
-    numbers = "set maxUnavailable of Deployment web to 6 and set maxUnavailable of Deployment api to 6"
-    assert found[:2] == [f"{annotate('web', 'api')}add 3 clean device(s)", down(numbers, 12)]
+    numbers = "set maxUnavailable of Deployment web to 2 and set maxUnavailable of Deployment api to 2"
+    assert found[:2] == [f"{annotate('web', 'api')}add 3 clean device(s)", down(numbers, 4)]
 
 
 def test_a_pending_pod_with_equal_values_needs_no_device_of_its_own():
@@ -126,3 +127,32 @@ def test_a_rollout_that_waits_for_a_job_is_under_way_for_others_too():
     assert not world.replica("web-new", "b", node="n2")
     assert not world.replica("api-new", "c", node="n3")
     assert remedies(world) == ["wait until it has finished"]
+
+
+@pytest.mark.parametrize(("starting", "is_kept"), [(120, True), (400, False)])
+def test_a_quick_workload_keeps_its_shares_while_a_slow_one_starts(starting, is_kept):
+    world = Rolling(*nodes("n1", "n2", slots="2"))
+    for name in ("api", "web"):
+        world.declare("Deployment", name, replicas=2, strategy=rolling(1, 1))
+        assert world.replica(f"{name}-0", "a", node="n2")
+        assert world.replica(f"{name}-1", "b", node="n1")
+    world.change(("default", "api-1"), "status", conditions=[{"type": "Ready", "status": "False"}])
+    world.terminate("web-0")
+    world.end("web-0")
+    world.wait(starting)
+    world.terminate("api-0")
+    world.end("api-0")
+    assert world.replica("api-2", "b")
+    assert bool(world.replica("api-3", "b")) != is_kept
+
+
+def test_all_controllers_are_asked_for_at_once():
+    world = release(["web", "api", "db"])
+    objects = world.engine.workloads.objects
+    objects.views.clear()
+    objects.on_demand = True
+    for _ in range(2):  # its own, and those of the others
+        world.wait(4)
+        objects.note(Answers({}, dict.fromkeys(objects.wanted, 403)), world.now)
+    world.wait(2)
+    assert world.answers["web-new"].stall

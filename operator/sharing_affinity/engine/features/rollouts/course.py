@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
@@ -77,8 +77,21 @@ class Courses:
     def __init__(self, state: ClusterState, since: float, now: float) -> None:
         self._state, self._objects, self._since, self._now = state, state.workload_objects, since, now
 
+    def read(self, workloads: Iterable[Ref]) -> None:
+        """Ask for all controllers of these workloads, so that one round of reads is enough."""
+        refs = {
+            ref
+            for one in workloads
+            for pod in self._objects.pods_of(one)
+            for ref in (one, controller_of(pod))
+        }
+        outdated = [ref for ref in refs if ref and self._objects.controller(ref, self._since)[1]]
+        if outdated:
+            raise NotReady(())
+
     def of(self, workload: Ref) -> Rollout | None:
         """None: the workload has no old pod that is to be replaced."""
+        self.read([workload])
         pods, top = self._objects.pods_of(workload), self._read(workload)
         live = [pod for pod in pods if not pod.meta.deleting]
         current = self._current(live, top)

@@ -1,7 +1,10 @@
 """Plays rollouts to their end in a `Rehearsal`, and finds the least relief with which they get there.
 
 Whenever nothing moves, the play gets a little more of one `Relief`. Where chance decides which old pod leaves
-next, the worst one does. Several rollouts race for room, so they are played in several orders.
+next, the worst one does.
+
+Several rollouts race for room, so they are played in several orders. Two things are certain in each: the pods
+that wait now come first, and a workload gets the shares back that its pods leave (:mod:`restarts`).
 """
 
 from __future__ import annotations
@@ -25,6 +28,8 @@ from sharing_affinity.engine.workloads.removal_order import removal_key
 from sharing_affinity.locks import DeviceId
 
 ANY_NODE: Final = ""
+ROUNDS: Final = 4
+"""How often each order is played at most. A relief that still grows then is given up."""
 
 
 @dataclass(slots=True, eq=False)
@@ -38,6 +43,8 @@ class Part:
     in_batches: bool
     has_room: dict[str, None] = field(default_factory=lambda: {ANY_NODE: None})
     """The nodes that may have got room since a new pod last found none."""
+    kept: Counter[str] = field(default_factory=Counter)
+    """The shares that its old pods have left, by node."""
 
     @property
     def waiter(self) -> Pod:
@@ -63,6 +70,56 @@ class Relief:
         return False
 
 
+@dataclass(slots=True)
+class _Stage:
+    """The steps of one order. ``queue`` has a part for each pod that waits now, the first one first."""
+
+    state: ClusterState
+    rehearsal: Rehearsal
+    relief: Relief
+    needed: Sequence[Part]
+    queue: list[Part]
+
+    def step(self, part: Part) -> bool:
+        """Place a new pod, or else let old pods leave. Returns whether either was possible."""
+        if first := next(filter(self._place, dict.fromkeys(self.queue)), None):
+            self.queue.remove(first)
+            return True
+        return self._place(part) or self._leave(part)
+
+    def _place(self, part: Part) -> bool:
+        if not (part.unplaced and (self.relief.place(part) or self._arrive(part))):
+            return False
+        part.unplaced = 0 if self.rehearsal.shares_claim(part.waiter) else part.unplaced - 1
+        return True
+
+    def _arrive(self, part: Part) -> bool:
+        for name in list(part.has_room):
+            if not part.kept[name] and any(other.unplaced and other.kept[name] for other in self._with(part)):
+                continue
+            node = self.state.nodes.get(name)
+            if (node or name == ANY_NODE) and (move := self.rehearsal.arrive(node, like=part.waiter)):
+                part.kept[move.node] = max(part.kept[move.node] - 1, 0)
+                return True
+            del part.has_room[name]
+        return False
+
+    def _leave(self, part: Part) -> bool:
+        count = part.unavailable * (part.down <= 0) if part.in_batches else int(part.down < part.unavailable)
+        leaving = [part.old.pop() for _ in range(min(count, len(part.old)))]
+        self.rehearsal.leave(leaving)
+        part.kept.update(pod.node_name for pod in leaving if pod.node_name)
+        # Only their nodes have more room. A lock limit, or at the end rules between pods, may open others.
+        anywhere = self.rehearsal.is_limited or not (part.old or self.rehearsal.is_local)
+        for other in self._with(part):
+            other.has_room |= {ANY_NODE if anywhere else pod.node_name: None for pod in leaving}
+        return bool(leaving)
+
+    def _with(self, part: Part) -> Sequence[Part]:
+        """The parts that may get the room which a part leaves. It is kept against the others."""
+        return self.needed if part in self.needed else [part]
+
+
 class Play:
     """``rollouts`` have to finish, and ``rivals`` only compete for new room.
 
@@ -83,6 +140,8 @@ class Play:
         self.rollouts, self._all = rollouts, [*rollouts, *rivals]
         self.closed: Collection[DeviceId] = ()
         """The devices that no new pod gets."""
+        self.played = 0
+        """How many pods have left or arrived, as a measure of the cost."""
         self._orders: dict[Ref, list[Pod]] = {}
 
     @contextmanager
@@ -98,13 +157,15 @@ class Play:
         """Let the relief grow until it is enough in every order."""
         count = len(self._all)
         orders = [(first, False) for first in range(count)] + [(0, True)] * (count > 1)
-        enough, turn = 0, 0
-        while enough < len(orders):
+        enough = 0
+        for order in orders * ROUNDS:
             yield
-            if (grown := (yield from self._once(relief, *orders[turn % len(orders)]))) is None:
+            if (grown := (yield from self._once(relief, *order))) is None:
                 return False
-            enough, turn = 0 if grown and count > 1 else enough + 1, turn + 1
-        return True
+            enough = 0 if grown and count > 1 else enough + 1
+            if enough == len(orders):
+                return True
+        return False
 
     def _once(self, relief: Relief, first: int, in_turns: bool) -> Steps[bool | None]:
         """Returns whether the relief has grown, or None if it cannot grow enough."""
@@ -115,13 +176,14 @@ class Play:
             ]
             relief.begin(rehearsal, parts)
             needed, grown = parts[: len(self.rollouts)], False
+            waiting = [(pod, part) for part in parts for pod in part.rollout.waiters] if parts[1:] else []
+            waiting.sort(key=lambda one: (-one[0].priority, one[0].meta.created, one[0].key))
+            stage = _Stage(self._state, rehearsal, relief, needed, [part for _, part in waiting])
             while stopped := [part for part in needed if part.unplaced]:
                 moved = False
                 for part in parts[first:] + parts[:first]:
-                    # The room that a workload leaves is kept for it, and for those on the same devices.
-                    told = needed if part in needed else [part]
-                    while (part.unplaced or len(parts) > 1) and self._step(rehearsal, relief, part, told):
-                        moved = True
+                    while (part.unplaced or parts[1:]) and stage.step(part):
+                        moved, self.played = True, self.played + 1
                         yield from rehearsal.pause()
                         if in_turns:
                             break
@@ -130,28 +192,6 @@ class Play:
                         return None
                     grown = True
         return grown
-
-    def _step(self, rehearsal: Rehearsal, relief: Relief, part: Part, told: Sequence[Part]) -> bool:
-        """Place a new pod, or else let old pods leave."""
-        if part.unplaced and (relief.place(part) or self._arrive(rehearsal, part)):
-            part.unplaced = 0 if rehearsal.shares_claim(part.waiter) else part.unplaced - 1
-            return True
-        count = part.unavailable * (part.down <= 0) if part.in_batches else int(part.down < part.unavailable)
-        leaving = [part.old.pop() for _ in range(min(count, len(part.old)))]
-        rehearsal.leave(leaving)
-        # Only their nodes have more room. A lock limit, or at the end rules between pods, may open others.
-        anywhere = rehearsal.is_limited or not (part.old or rehearsal.is_local)
-        for other in told:
-            other.has_room |= {ANY_NODE if anywhere else pod.node_name: None for pod in leaving}
-        return bool(leaving)
-
-    def _arrive(self, rehearsal: Rehearsal, part: Part) -> bool:
-        for name in list(part.has_room):
-            node = self._state.nodes.get(name)
-            if (node or name == ANY_NODE) and rehearsal.arrive(node, like=part.waiter):
-                return True
-            del part.has_room[name]
-        return False
 
     def _in_order(self, rehearsal: Rehearsal, rollout: Rollout) -> list[Pod]:
         """List the old pods, the one that leaves first at the end."""

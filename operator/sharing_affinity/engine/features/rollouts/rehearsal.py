@@ -23,7 +23,7 @@ from sharing_affinity.engine.placement import node_choice
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
 from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.node_order import choose, is_local
 from sharing_affinity.engine.placement.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Move, Mover, Relocation
@@ -222,12 +222,13 @@ class Rehearsal:
         return Winner(only, solution) if solution is not None else None
 
     def matching_nodes(self) -> set[str]:
-        """The nodes with devices that the new pods ask for."""
-        state, placer = self._state, self._placer
-        claims = filter(None, (placer.supposed(pod, self._claims[pod.key]) for pod in self._waiters))
-        return set[str]().union(
-            *(names for one in claims for names in choose(state, placer.reader, one).matching)
-        )
+        """The nodes that may reach devices which the new pods ask for."""
+        state, found = self._state, set[str]()
+        for claims in filter(None, (self._placer.supposed(p, self._claims[p.key]) for p in self._waiters)):
+            if not all(map(is_local, claims.alternatives)):
+                return set(state.nodes)
+            found.update(*choose(state, self._placer.reader, claims).matching)
+        return found
 
     def may_use(self, nodes: Iterable[str], like: Pod | None = None) -> list[Node]:
         """The nodes that new pods could use if they were empty."""

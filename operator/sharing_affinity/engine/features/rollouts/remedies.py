@@ -64,6 +64,11 @@ class Remedies:
         played = list({one.workload: one for one in played}.values())[:PLAYED]
         self._release = [own, *(one for one in played if one in self.sharers)]
         self._rivals = [one for one in played if one not in self.sharers]
+        self._plays: list[Play] = []
+
+    @property
+    def played(self) -> int:
+        return len(self._own.old) + sum(play.played for play in self._plays)
 
     def find(self) -> Steps[str]:
         """Returns the advice, or "" if nothing helps."""
@@ -91,6 +96,7 @@ class Remedies:
 
     def _play(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
         play = Play(self._state, self._placer, rollouts, rivals, self._now, by_device=by_device)
+        self._plays.append(play)
         if len(rollouts) > 1 and self._values_differ:
             # Each gets its shares back, and the first to return locks the device against the others.
             holders = Counter(device for one in rollouts for device in self._held[one.workload])

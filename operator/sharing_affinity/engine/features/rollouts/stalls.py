@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from math import inf
 from typing import Final
 
@@ -18,7 +18,7 @@ from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.rollouts.course import waits
-from sharing_affinity.engine.features.rollouts.verdict import Verdict
+from sharing_affinity.engine.features.rollouts.verdict import FOR_EACH_POD, Advised, Verdict
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
@@ -28,8 +28,6 @@ SETTLE: Final = 2.0
 """Seconds between two looks at the pods of a workload."""
 AGAIN: Final = 20.0
 """Seconds until a workload is judged again although its pods are the same. Its strategy may have changed."""
-FOR_EACH_POD: Final = 0.2
-"""Seconds for which a rehearsal stands, for each pod that left in it. So large ones are rare."""
 
 
 @dataclass(slots=True)
@@ -40,8 +38,9 @@ class _Observed:
     rolls: bool
     judged_at: float = -inf
     finding: Finding | None = None
-    rehearsed: tuple[Hashable, float] = None, -inf
-    """The numbers of the last rehearsal, and until when it stands."""
+    advised: Advised = field(default_factory=Advised)
+    proved: tuple[Hashable, float] = None, -inf
+    """The numbers of the last proof, and until when it stands."""
     judging: Steps[None] | None = None
 
     @property
@@ -86,7 +85,7 @@ class Stalls:
             return None
         if not any(one.namespace == workload.namespace for one in self._objects.rolling()):
             return None
-        return at_once(Verdict(self._state, self._placer, workload, -inf, now).find())
+        return at_once(Verdict(self._state, self._placer, workload, -inf, now, Advised()).find())
 
     def review(self, now: float, more: Callable[[], bool]) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
@@ -127,18 +126,18 @@ class Stalls:
         for key in [key for key in state.pending if key[0] == workload.namespace]:
             if (other := service_of(pod := state.pods[key])) in self._observed:
                 if not self._observed[other].rolls:
-                    self._observed[other].judged_at, self._observed[other].rehearsed = -inf, (None, -inf)
+                    self._observed[other].judged_at, self._observed[other].proved = -inf, (None, -inf)
             elif other is not None and waits(state, pod):
                 state.pending.put(pod)
 
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
         since = max(observed.changed_at, observed.judged_at + SETTLE)
         try:
-            verdict = Verdict(self._state, self._placer, workload, since, now)
+            verdict = Verdict(self._state, self._placer, workload, since, now, observed.advised)
             numbers = verdict.own and (verdict.own.course, verdict.own.missing, verdict.own.unavailable)
-            if numbers != observed.rehearsed[0] or now >= observed.rehearsed[1]:
+            if numbers != observed.proved[0] or now >= observed.proved[1]:
                 observed.finding = yield from verdict.find()
-                observed.rehearsed = numbers, now + FOR_EACH_POD * verdict.played
+                observed.proved = numbers, now + FOR_EACH_POD * verdict.played
             observed.judged_at = now
         except NotReady:
             observed.look_at = now + SETTLE / 4

@@ -7,8 +7,9 @@ still go on. A rollout of which the rules are not known can go on. No feature ma
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from math import inf
 from typing import Final
 
@@ -31,20 +32,34 @@ from sharing_affinity.engine.workloads.objects import service_of
 
 NEW: Final = 15.0
 """Seconds after a pod's creation within which the features may not have decided yet what to do for it."""
+FOR_EACH_POD: Final = 0.1
+"""Seconds for which a result stands, for each pod that was played. So large rehearsals are rare."""
 _STAYING: Final = (Course.PAUSED, Course.ON_DELETE)
+
+
+@dataclass(slots=True)
+class Advised:
+    """The last search for the remedies of a workload. It stands ``until`` a time, for the same rollouts."""
+
+    rollouts: Hashable = None
+    until: float = -inf
+    finding: Finding | None = None
 
 
 class Verdict:
     """For one workload, with controllers that were read ``since``. Methods raise `NotReady`."""
 
-    def __init__(self, state: ClusterState, placer: Placer, workload: Ref, since: float, now: float) -> None:
+    def __init__(
+        self, state: ClusterState, placer: Placer, workload: Ref, since: float, now: float, advised: Advised
+    ) -> None:
         self._state, self._placer, self._workload, self._now = state, placer, workload, now
+        self._advised = advised
         objects, self._courses = state.workload_objects, Courses(state, since, now)
         self.own = self._courses.of(workload) if objects.has_revisions(workload) else None
         pods = self.own.waiters if self.own else [p for p in objects.pods_of(workload) if waits(state, p)]
         self._waiters = sorted(pods, key=lambda pod: pod.key)
         self.played = 0
-        """How many pods the search for the finding has let leave, as a measure of its cost."""
+        """How many pods the proof has let leave, as a measure of its cost."""
 
     def find(self) -> Steps[Finding | None]:
         with suppress(Abort, NodeError):
@@ -53,13 +68,10 @@ class Verdict:
         return None
 
     def _finding(self) -> Steps[Finding | None]:
-        own, others = self.own, list[Rollout]()
+        own = self.own
         if self._gets_help(self._waiters):
             return None
-        for workload in self._state.workload_objects.rolling():
-            if workload != self._workload and (rollout := self._courses.of(workload)):
-                others.append(rollout)
-                yield
+        others = yield from self._others()
         standing = [one for one in others if self._stands(one)]
         moving = [one for one in others if one not in standing and one.course not in _STAYING]
         with self._rehearsal(standing) as rehearsal:
@@ -77,16 +89,15 @@ class Verdict:
                 name = f"{first.kind.lower()}/{first.workload.name}"
                 return Cause.OTHER_STALLED(workload=first.title, name=name)
             return None
-        self.played += len(own.old)
         if own.course in (Course.UNKNOWN, Course.ON_DELETE):
             return (yield from self._without_verdict(own))
-        remedies = Remedies(self._state, self._placer, own, standing, self._now)
-        if not (advice := (yield from remedies.find())):
-            return None
-        if own.course is Course.PAUSED:
-            return Cause.PAUSED_ROLLOUT(name=own.workload.name)
-        sharers = f"; old pods of {titles(remedies.sharers)} are in the way too" if remedies.sharers else ""
-        return Cause.STALLED(kind=own.kind, name=own.workload.name, others=sharers, remedies=advice)
+        advised = self._advised
+        rollouts = tuple((one.workload, one.course, one.missing, one.unavailable) for one in (own, *standing))
+        if rollouts != advised.rollouts or self._now >= advised.until:
+            remedies = Remedies(self._state, self._placer, own, standing, self._now)
+            advised.finding = _stopped(own, remedies.sharers, (yield from remedies.find()))
+            advised.rollouts, advised.until = rollouts, self._now + FOR_EACH_POD * remedies.played
+        return advised.finding
 
     @contextmanager
     def _rehearsal(self, rollouts: Iterable[Rollout]) -> Iterator[Rehearsal]:
@@ -99,6 +110,28 @@ class Verdict:
     def _gets_help(self, waiters: Sequence[Pod]) -> bool:
         is_new = max(parse_time(pod.meta.created) or inf for pod in waiters) > self._now - NEW
         return any(feature.is_at_work_for(waiters, is_new, self._now) for feature in self._state.features)
+
+    def _others(self) -> Steps[list[Rollout]]:
+        """Find the rollouts that may free room for the workload, or for one that could then free some."""
+        objects, found = self._state.workload_objects, list[Rollout]()
+        left = {one: {pod.node_name for pod in objects.pods_of(one)} for one in objects.rolling()}
+        left.pop(self._workload, None)
+        waiting = [self._waiters[0]]
+        while left and waiting:
+            namespaces = {pod.meta.namespace for pod in waiting}  # for their lock limits
+            with WhatIf(self._state) as world:
+                rehearsal = Rehearsal(self._state, self._placer, world, waiting[0], self._now, waiting[1:])
+                nodes = rehearsal.matching_nodes()
+            near = [one for one, used in left.items() if one.namespace in namespaces or used & nodes]
+            self._courses.read(near)
+            waiting = []
+            for workload in near:
+                del left[workload]
+                if rollout := self._courses.of(workload):
+                    found.append(rollout)
+                    waiting += rollout.waiters[:1]
+                yield
+        return found
 
     def _stands(self, rollout: Rollout) -> bool:
         if rollout.course is not Course.STANDS or self._gets_help(rollout.waiters):
@@ -193,3 +226,12 @@ class Verdict:
         devices = CleanDevices(self._state, self._placer, [own], node, self._now).with_rivals()
         devices.add(own.waiters[0], len(own.waiters))
         return Cause.OWN_OLD_PODS(workload=own.title, pods=len(own.old), devices=max(devices.count, 1))
+
+
+def _stopped(own: Rollout, sharers: Sequence[Rollout], advice: str) -> Finding | None:
+    if not advice:
+        return None
+    if own.course is Course.PAUSED:
+        return Cause.PAUSED_ROLLOUT(name=own.workload.name)
+    others = f"; old pods of {titles(sharers)} are in the way too" if sharers else ""
+    return Cause.STALLED(kind=own.kind, name=own.workload.name, others=others, remedies=advice)
