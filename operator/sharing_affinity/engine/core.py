@@ -35,6 +35,7 @@ from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.placement.hidden import hidden_device
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.plain_pods import ranked_nodes
 from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import EVALUATION
@@ -362,6 +363,10 @@ class Engine:
     def misfit(self, pod: PodKey) -> Finding | None:
         """Why a pod cannot run on the node that its claims select, even if kube-scheduler preempts there."""
         return self._placer.misfit(pod)
+
+    def nodes_for(self, pod: PodKey) -> list[str]:
+        """The nodes that kube-scheduler could give a pod without claims, the best one first."""
+        return ranked_nodes(self._state, self._placer.reader, pod)
 
     def hidden_device(self, pod: PodKey, now: float) -> Finding | None:
         """A device that a refused pod would get without its node selector and required node affinity."""
