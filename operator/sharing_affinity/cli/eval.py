@@ -176,8 +176,10 @@ def evaluate(
 
 
 def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
-    from sharing_affinity.manifests.documents import located, read
+    from sharing_affinity.manifests.crd_schema import unknown_fields
+    from sharing_affinity.manifests.documents import located, read, warn
     from sharing_affinity.manifests.kinds import of_interest
+    from sharing_affinity.manifests.notes import Notes
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, has_extractors, parse_extractors
 
     found = of_interest(read([file], recursive), any_version=EXTRACTOR_KINDS)
@@ -186,7 +188,12 @@ def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
         raise CommandError(
             f"{file}: no {' or '.join(EXTRACTOR_KINDS)} in it, and no ResourceSlice with sharingAffinity"
         )
-    return [located(document, parse_extractors) for document in documents]
+    slices, notes = [located(document, parse_extractors) for document in documents], Notes()
+    for document in documents:
+        for path, problem in unknown_fields(document.raw):
+            notes.add(document, path, problem)
+    warn(notes.lines())
+    return slices
 
 
 def _lines(environment: Environment, source: IO[bytes], sink: IO[str]) -> int:

@@ -32,6 +32,7 @@ from sharing_affinity.manifests import (
     budgets,
     claim_templates,
     crd_schema,
+    driver_bounds,
     driver_names,
     kinds,
     volumes,
@@ -48,11 +49,8 @@ _NATIVE_FIELD: Final = (
     "only the native feature reads this field; the answer assumes it, and uses the operator's rules "
     "(docs/tasks/native.md)"
 )
-_SCHEMAS = {
-    names.NODE_GROUP_KIND: (names.NODE_GROUP_PLURAL, ("",)),
-    names.DRIVER_KIND: (names.DRIVER_PLURAL, ("spec.lockLimits", "spec.acceptedValues")),
-}
-"""By kind, the fields whose mistakes only the schema finds."""
+_SCHEMAS = {names.NODE_GROUP_KIND: ("",), names.DRIVER_KIND: ("spec.lockLimits", "spec.acceptedValues")}
+"""By kind, the fields whose invalid values only the schema finds."""
 _NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "HorizontalPodAutoscaler", "PriorityClass", "RuntimeClass")
 
 
@@ -143,6 +141,7 @@ class _Loader:
         self._fence()
         self._assume_native_feature()
         extract_all(self._engine)
+        self._check_bounds()
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         simulation.warnings += driver_names.misnamed(inventory.objects.values())
         return simulation
@@ -229,8 +228,9 @@ class _Loader:
             if kind in ("DeviceClass", names.DRIVER_KIND):
                 view = parse_class(raw) if kind == "DeviceClass" else parse_affinity_driver(raw)
                 unknown = view.unsupported
-        for path in unknown:
-            self._inventory.notes.add(document, path, _UNKNOWN_FIELD)
+        by_schema = dict(crd_schema.unknown_fields(raw)) if document.origin else {}
+        for path, text in (dict.fromkeys(unknown, _UNKNOWN_FIELD) | by_schema).items():
+            self._inventory.notes.add(document, path, text)
 
     def _is_refused(self, pod: Document, spec: Reader) -> bool:
         """Note what admission says about a new pod. A refused pod leaves the inventory."""
@@ -242,16 +242,12 @@ class _Loader:
         return verdict.refused
 
     def _fits_schema(self, document: Document) -> bool:
-        """Check an object as the API server would, and note its mistakes."""
+        """Check an object as the API server would, and note its invalid values."""
         inventory, valid = self._inventory, True
-        plural, fields = _SCHEMAS[document.raw["kind"]]
-        schema = crd_schema.schema_of(plural)
+        kind = document.raw["kind"]
+        fields, schema = _SCHEMAS[kind], crd_schema.schema_of(crd_schema.PLURALS[kind])
         for path, problem in crd_schema.SchemaChecker().check(crd_schema.as_stored(document.raw), schema):
-            if not path.startswith(fields):
-                continue
-            if problem.startswith(crd_schema.UNKNOWN_FIELD):
-                inventory.notes.add(document, path, problem)
-            else:
+            if path.startswith(fields) and not problem.startswith(crd_schema.UNKNOWN_FIELD):
                 inventory.problems.append(document.describe(path, problem))
                 valid = False
         return valid
@@ -286,6 +282,14 @@ class _Loader:
             if (pool := (spec["driver"], spec["pool"]["name"])) not in fenced:
                 self._engine.observe(Applied(assumed_fence(*pool)), EPOCH)
                 self._inventory.notes.add(document, "spec.sharingAffinity", _NATIVE_FIELD)
+
+    def _check_bounds(self) -> None:
+        drivers = (one for one in self._inventory.of_kind(names.DRIVER_KIND) if one.origin)
+        for document in drivers:
+            declared = parse_affinity_driver(document.raw)
+            pools = (pool for pool in self._engine.driver_pools(declared.meta.name) if pool.complete)
+            for path, problem in driver_bounds.without_effect(declared, pools):
+                self._inventory.notes.add(document, path, problem)
 
     def _refuse(self, document: Document, message: str) -> None:
         self._inventory.notes.add(document, "spec.sharingAffinity", f"not accepted: {message}")

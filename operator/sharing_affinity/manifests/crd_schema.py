@@ -7,7 +7,7 @@ transition rules (with `oldSelf`), because they need two versions of an object.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from functools import cache
+from functools import cache, cached_property
 from importlib import resources
 from pathlib import Path
 from typing import Any
@@ -29,6 +29,12 @@ _KINDS: dict[str, tuple[type, ...]] = {
 }
 
 UNKNOWN_FIELD = "unknown field"
+PLURALS = {
+    names.SLICE_KIND: names.SLICE_PLURAL,
+    names.DRIVER_KIND: names.DRIVER_PLURAL,
+    names.NODE_GROUP_KIND: names.NODE_GROUP_PLURAL,
+}
+"""Our kinds that people and drivers write."""
 
 #: (JSON path, what is wrong)
 Finding = tuple[str, str]
@@ -55,11 +61,19 @@ def as_stored(value: Any) -> Any:
     return [as_stored(item) for item in value] if isinstance(value, list) else value
 
 
+def unknown_fields(raw: Mapping[str, Any]) -> Iterator[Finding]:
+    """Find the unknown fields of an object of our kinds. This is far quicker than a whole check."""
+    plural = PLURALS.get(raw["kind"])
+    findings = _WithoutRules().check(as_stored(raw), schema_of(plural)) if plural else ()
+    return (finding for finding in findings if finding[1].startswith(UNKNOWN_FIELD))
+
+
 class SchemaChecker:
     """Checks values against a structural schema."""
 
-    def __init__(self) -> None:
-        self._environment = Environment({"self": types.dyn}, ADMISSION)
+    @cached_property
+    def _environment(self) -> Environment:
+        return Environment({"self": types.dyn}, ADMISSION)
 
     def check(self, value: Any, schema: Mapping[str, Any], path: str = "") -> Iterator[Finding]:
         """Return all findings by path."""
@@ -135,3 +149,8 @@ class SchemaChecker:
             outcome = self._environment.compile(rule["rule"], output="bool").run({"self": from_json(value)})
             if outcome.value is not True:
                 yield path + rule.get("fieldPath", ""), rule.get("message", rule["rule"])
+
+
+class _WithoutRules(SchemaChecker):
+    def _rules(self, value: Any, schema: Mapping[str, Any], path: str) -> Iterator[Finding]:
+        return iter(())

@@ -24,9 +24,9 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
-from sharing_affinity.checks import bounds
-from sharing_affinity.manifests.crd_schema import SchemaChecker, as_stored, schema_of
+from sharing_affinity.manifests.crd_schema import PLURALS, SchemaChecker, as_stored, schema_of
 from sharing_affinity.manifests.documents import Document, version_problem
+from sharing_affinity.manifests.driver_bounds import without_effect
 from sharing_affinity.manifests.kinds import kubernetes_version
 from sharing_affinity.manifests.native_pools import assumed_fence
 
@@ -64,11 +64,7 @@ def lint(
     version = version or kubernetes_version(documents, DEFAULT_VERSION)
     findings: list[LintFinding] = []
     environment, checker = extraction.environment(), SchemaChecker()
-    schemas = {
-        names.SLICE_KIND: schema_of(names.SLICE_PLURAL),
-        names.DRIVER_KIND: schema_of(names.DRIVER_PLURAL),
-        names.NODE_GROUP_KIND: schema_of(names.NODE_GROUP_PLURAL),
-    }
+    schemas = {kind: schema_of(plural) for kind, plural in PLURALS.items()}
     metadata: list[tuple[Document, MetadataSlice]] = []
     slices: list[tuple[Document, ResourceSlice]] = []
     rules: list[TaintRule] = []
@@ -117,7 +113,7 @@ def lint(
             except BadObject as problem:
                 findings.append(finding(document, problem.path, "schema", problem.problem))
     for document, declared in valid:
-        problems = bounds.without_effect(declared, [m for _, m in metadata] + [s for _, s in slices])
+        problems = without_effect(declared, [m for _, m in metadata] + [s for _, s in slices])
         findings += (finding(document, path, "pool", problem) for path, problem in problems)
     findings.extend(_pools(metadata, slices, rules, drivers, environment, rule_fences, version, native))
     return findings
