@@ -83,6 +83,10 @@ rules:
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [get, list]
+  # For `preflight -f`, which also reads workloads that have no pod now.
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [list]
   - apiGroups: [""]
     resources: [pods, nodes, persistentvolumes, persistentvolumeclaims]
     verbs: [list]

@@ -38,8 +38,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         description="Check a cluster before an install or upgrade: Kubernetes version, feature gates, your "
         "permissions, rules and quotas that would stop the pods, container runtimes, and claims that the "
         "admission policies refuse. With -f or -k, list each workload that would wait if the "
-        "SharingAffinityDrivers and DeviceClasses of the files were applied, with the remedy, and what the "
-        "conversion of extended resources would break. Nothing is changed.",
+        "SharingAffinityDrivers and DeviceClasses of the files were applied, also if it has no pod now, with "
+        "the remedy, and what the conversion of extended resources would break. Nothing is changed.",
         epilog=_EPILOG,
     )
     parser.add_argument(

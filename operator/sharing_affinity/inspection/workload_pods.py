@@ -23,8 +23,8 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import Kind
 
-_CRON_JOBS: Final = Kind("CronJob", "batch/v1", "cronjobs", namespaced=True)
-_KINDS: Final = {**workloads.KINDS, _CRON_JOBS.kind: _CRON_JOBS}
+CRON_JOBS: Final = Kind("CronJob", "batch/v1", "cronjobs", namespaced=True)
+_KINDS: Final = {**workloads.KINDS, CRON_JOBS.kind: CRON_JOBS}
 _NOT_SIMULATED: Final = ("CronJob", "ReplicationController")
 
 
@@ -114,7 +114,7 @@ def in_files(simulation: Simulation, ref: Ref, namespace: str) -> Subject:
 async def in_cluster(client: Client, simulation: Simulation, ref: Ref) -> Subject:
     """Get the workload. For a CronJob, also get the Jobs: those that people start have any name."""
     objects: dict[Ref, JSON] = {}
-    if ref.kind == _CRON_JOBS.kind:
+    if ref.kind == CRON_JOBS.kind:
         controllers = filter(None, map(controller_of, live_pods(simulation, ref.namespace)))
         objects |= (await workloads.read(client, {one for one in controllers if one.kind == "Job"})).found
     path = _KINDS[ref.kind].item(quote(ref.namespace, safe=""), quote(ref.name, safe=""))
@@ -167,6 +167,6 @@ def _without_pods(root: Reader, kind: str) -> Lack | None:
         return Lack("it has no pods, because no node matches its selectors and tolerations", True)
     if kind in _NOT_SIMULATED and not metadata.has("uid"):
         return Lack(f"it has no pods, because the manifest of a {kind} is not simulated")
-    if kind == _CRON_JOBS.kind and not status.has("active"):
+    if kind == CRON_JOBS.kind and not status.has("active"):
         return Lack("none of its Jobs is active", True)
     return None

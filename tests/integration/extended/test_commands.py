@@ -1,13 +1,15 @@
 """What ``preflight``, ``doctor`` and ``simulate --cluster`` tell an administrator about the conversion."""
 
 import json
+import re
 
 import pytest
 import yaml
 from harness import extended as x
+from harness.apps import workload
 from harness.commands import Cli
 from harness.extended import Resource
-from harness.operator import SUBNET, eventually
+from harness.operator import RBAC, SUBNET, eventually
 
 
 @pytest.fixture
@@ -65,3 +67,39 @@ def test_from_a_stock_class_to_a_clean_preflight(site, kubeconfig, cli):
         assert wrong("preflight", "-f", driver) == wrong("doctor") == []
         messages, is_warned = simulated(nic.pod("new"))
         assert ("kube-scheduler allocates the pod's claims" in messages["new"], is_warned) == (True, False)
+
+
+def test_preflight_names_workloads_without_pods(site, cli):
+    site.publish(site.node("n1"), extractors=None, fenced=False)
+    nic = Resource(site, subnet="a", labelled=False)
+    kind = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinityDriver"}
+    driver = cli.file({**kind, "metadata": {"name": site.driver}, "spec": {"sharingAffinity": [SUBNET]}})
+    pod = {"containers": [x.container({nic.name: "1"})], "resourceClaims": []}
+    job = workload("Job", "nightly", "", pod)
+    schedule = {"schedule": "@yearly", "jobTemplate": {"spec": job["spec"]}}
+    idle = {**job, "kind": "CronJob", "spec": schedule}, workload("Deployment", "web", "", pod, replicas=0)
+
+    def create(raw):
+        site.cluster.kubectl("create", "-n", site.namespace, "-f", "-", stdin=json.dumps(raw))
+
+    def preflight(caller):
+        code, out, _ = cli.run("preflight", "-f", driver, "--kubeconfig", str(caller), "-o", "json")
+        found = [one for one in json.loads(out)["findings"] if one["check"] == "workloads"]
+        return code, [(one["verdict"], re.split("[:;]", one["found"])[0]) for one in found]
+
+    admin = site.caller("admin", role="sharing-affinity-admin")
+    rules = site.cluster.request("GET", f"{RBAC}/clusterroles/sharing-affinity-admin")["rules"]
+    limited = site.caller("limited", rules=[rule for rule in rules if "cronjobs" not in rule["resources"]])
+    unlisted = ("unknown", "cannot list cronjobs.batch")
+    assert preflight(admin) == (0, [("ok", "no workload would wait")])
+
+    create(idle[0])
+    assert preflight(limited) == (3, [unlisted, ("ok", "of those that were read, none would wait")])
+    create(idle[1])
+    cron_job, deployment = (("wrong", f"{r['kind']} {site.namespace}/{r['metadata']['name']}") for r in idle)
+    assert preflight(admin) == (1, [cron_job, deployment])
+    assert preflight(limited) == (1, [unlisted, deployment])
+
+    with x.turned_on(site.cluster):
+        x.label(site.cluster, nic.device_class, site.namespace)
+        assert preflight(admin) == (0, [("ok", "no workload would wait")])

@@ -7,14 +7,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from sharing_affinity.api import DeviceClass, parse_class, parse_pod
+from sharing_affinity.api import BadObject, DeviceClass, parse_class, parse_pod
 from sharing_affinity.api.bounds import LOCK_LIMITS
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources
-from sharing_affinity.checks.preflight import bounds
+from sharing_affinity.checks.preflight import bounds, idle_workloads
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Denied, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
@@ -89,8 +89,20 @@ async def check(client: Client, proposal: Proposal, options: Options) -> list[Fi
         Denied("workloads", UNKNOWN, f"cannot read {kind.resource}: their pods are replayed as they are")
         for kind in workloads.unread(controllers)
     ]
+    listed, denied = await idle_workloads.read(client)
+    unread += (
+        Denied(
+            "workloads",
+            UNKNOWN,
+            f"cannot list {kind.resource}: those without pods are not checked",
+            "bind the ClusterRole sharing-affinity-admin of this version",
+        )
+        for kind in denied
+    )
     namespace = await client.login.namespace()
-    replayed = findings(live, proposal, options, namespace, controllers, client.server_time)
+    replayed = findings(
+        [*live, *listed], proposal, options, namespace, controllers, client.server_time, is_whole=not unread
+    )
     return [*fences, *conversion, *unread, *replayed]
 
 
@@ -119,9 +131,15 @@ def findings(
     namespace: str,
     controllers: Answers | None = None,
     now: float = 0.0,
+    *,
+    is_whole: bool = True,
 ) -> Iterator[Finding]:
-    """Replay the objects of a cluster. ``namespace`` is for templates of the proposal that name none."""
+    """Replay the objects of a cluster. ``namespace`` is for templates of the proposal that name none.
+
+    ``is_whole``: the caller could read all workloads.
+    """
     objects = {_identity(raw): raw for raw in live}
+    listed = [objects.pop(key) for key in tuple(objects) if key[0] in idle_workloads.KINDS]
     before = _changed(objects.values(), proposal)
     for raw in proposal.objects:
         if raw["kind"] == kinds.TEMPLATES.kind:
@@ -130,11 +148,13 @@ def findings(
             raw = extended_resources.with_label_of(objects.get(_identity(raw)), raw)
         objects[_identity(raw)] = raw
     engine = Engine(options)
-    for raw in objects.values():
-        if (problem := engine.observe(Applied(raw)).problem) is not None:
-            yield Finding("workloads", UNKNOWN, f"not replayed: {problem}")
-    templates = [raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind]
+    problems = [problem for raw in objects.values() if (problem := engine.observe(Applied(raw)).problem)]
     inventory, outlook = engine.inventory(), Outlook()
+    idle = list(idle_workloads.next_pods(listed, inventory.pods))
+    problems += (one for one in idle if isinstance(one, BadObject))
+    yield from (Finding("workloads", UNKNOWN, f"not replayed: {problem}") for problem in problems)
+    inventory = replace(inventory, idle=tuple(one for one in idle if not isinstance(one, BadObject)))
+    templates = [raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind]
     if proposal.drivers:
         claims = parse_templates(templates)
         outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
@@ -162,7 +182,11 @@ def findings(
     owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
     yield from _workloads(outlook.effects, owners)
     if not outlook.effects:
-        found = f"no workload would wait; {outlook.tried} pods, claims and templates use these devices"
+        subject = "no workload" if is_whole and not problems else "of those that were read, none"
+        found = (
+            f"{subject} would wait; {outlook.tried} pods, idle workloads, claims and templates use these "
+            "devices. Workloads of custom kinds count only with their present pods"
+        )
         yield Finding("workloads", OK, found)
 
 

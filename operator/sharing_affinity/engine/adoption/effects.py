@@ -24,8 +24,8 @@ class Obstacle(NamedTuple):
 
 @dataclass(frozen=True, slots=True, order=True)
 class Effect:
-    """An obstacle for a pod, claim, template, DeviceClass or device. ``source`` is the claim or template of a
-    pod that has the obstacle."""
+    """An obstacle for a pod, workload, claim, template, DeviceClass or device. ``source`` is the claim or
+    template that has the obstacle."""
 
     kind: str
     name: str

@@ -7,6 +7,8 @@ Running pods keep their devices, so the question is what happens to their succes
    device, and the others look for a new one. This finds what ran only because settings were mixed.
    On request, holders that differ only in their namespace are treated alike.
 
+A workload without pods takes part in the first round, with its pod template.
+
 Only obstacles that come with the fence are reported. A pod that kube-scheduler cannot place either is not.
 """
 
@@ -16,7 +18,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from sharing_affinity.api import Claim, Pod, RequestSpec
+from sharing_affinity.api import Claim, Node, Pod, RequestSpec
 from sharing_affinity.api.claim_templates import TEMPLATE
 from sharing_affinity.api.claims import DeviceRequest
 from sharing_affinity.api.controllers import Ref
@@ -33,6 +35,7 @@ from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads, lineage_of
 from sharing_affinity.locks import LockState
+from sharing_affinity.nodes.fit import selects
 
 _OF_THE_FENCE: Final = (Reason.CLAIM_ERROR, Reason.SLICE_ERROR, Reason.MIXED_CLAIM, Reason.UNSUPPORTED)
 _OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF, Cause.ALL_OF_UNUSABLE)
@@ -41,7 +44,8 @@ _OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF
 
 @dataclass(frozen=True, slots=True)
 class Outlook:
-    """``tried`` is the number of pods, and of claims and templates without a pod, that use the drivers.
+    """``tried`` is the number of pods, and of workloads, claims and templates without a pod,
+    that use the drivers.
     ``withheld`` has driver, name and problem of the pools that the operator would not use. ``spanning`` are
     the devices that several namespaces would keep in spite of ``shareWithin``, as pool/device.
     ``unconverted`` are the DeviceClasses whose extended resource no new pod could get, with that resource."""
@@ -119,8 +123,12 @@ class Replay:
         self._workloads = Workloads(known, self._claims, trial.state.classes, inventory.namespaces)
         live = self._successors([pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting])
         self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
+        self._idle = [(kind, self._first_pod(template)) for kind, template in inventory.idle]
+        self._subjects = [*(("pod", pod) for pod in self._pods), *self._idle]
         self._templates = {one.key: one for one in known.views.values() if isinstance(one, Claim)}
-        for key in {(pod.meta.namespace, entry.template) for pod in self._pods for entry in pod.claims}:
+        for key in {
+            (pod.meta.namespace, entry.template) for _, pod in self._subjects for entry in pod.claims
+        }:
             self._templates |= {one.key: one for one in self._workloads.templates(*key)[:1]}
         self._obstacles: dict[Hashable, tuple[Obstacle, ...]] = {}
         self.tried = 0
@@ -132,6 +140,14 @@ class Replay:
         named = {(pod.meta.namespace, entry.claim) for pod in pods for entry in pod.claims}
         held = {claim.owner_pod: claim for key, claim in self._claims.items() if key not in named}
         return (self._workloads.successor(p, held.get(p.meta.uid)) if p.node_name else p for p in pods)
+
+    def _first_pod(self, template: Pod) -> Pod:
+        """Admission may add tolerations. A workload that selects no node today may get any node later."""
+        pod = self._workloads.successor(replace(template, scheduled=True))
+        pod = replace(pod, node_name="", tolerations=ANY_POD.tolerations)
+        if any(selects(pod, node) for node in self._trial.state.nodes.values()):
+            return pod
+        return replace(pod, node_selector=ANY_POD.node_selector, node_affinity=None)
 
     def effects(self) -> Iterator[Effect]:
         yield from self._extended_resources()
@@ -153,14 +169,19 @@ class Replay:
                 if resource == state.classes[name].extended_resource and resource not in converted:
                     self.unconverted.append((name, resource))
         yield from self._converting_classes()
-        for pod in self._pods:
+        for kind, pod in self._subjects:
             for resource in fenced.keys() & pod.requests.keys():
                 # On a node whose device plugin offers the resource, no claim is needed.
-                nodes = [state.nodes.get(pod.node_name)] if pod.node_name else state.nodes.values()
+                nodes = [state.nodes.get(pod.node_name)] if pod.node_name else self._nodes_for(pod)
                 if not any(node and node.allocatable.get(resource) for node in nodes):
                     self.tried += 1
                     finding = Cause.EXTENDED_RESOURCE(resource=resource, device_class=fenced[resource])
-                    yield Effect("pod", _named(pod), effects.of_finding(finding))
+                    yield Effect(kind, _named(pod), effects.of_finding(finding))
+
+    def _nodes_for(self, pod: Pod) -> list[Node]:
+        """The nodes that a pod selects, or else all."""
+        nodes = list(self._trial.state.nodes.values())
+        return [node for node in nodes if selects(pod, node)] or nodes
 
     def _converting_classes(self) -> Iterator[Effect]:
         for name in self._workloads.converting:
@@ -168,15 +189,15 @@ class Replay:
                 for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
                     yield Effect("DeviceClass", name, obstacle)
 
-    def _of_pod(self, pod: Pod) -> Iterator[Effect]:
+    def _of_pod(self, pod: Pod, kind: str = "pod") -> Iterator[Effect]:
         entries = [entry for entry in self._entries(pod) if self._is_concerned(entry[1])]
         self.tried += bool(entries)
         if entries and pod.scheduler not in self._trial.state.options.scheduler_names:
-            yield Effect("pod", _named(pod), effects.other_scheduler(pod.scheduler))
+            yield Effect(kind, _named(pod), effects.other_scheduler(pod.scheduler))
         for entry, claim in entries:
             source = f"template {entry.template}" if entry.generated else f"claim {entry.claim}"
             for obstacle in self._alone(pod, entry, claim):
-                yield Effect("pod", _named(pod), obstacle, source)
+                yield Effect(kind, _named(pod), obstacle, source)
 
     def _entries(self, pod: Pod) -> Iterator[Entry]:
         """The claims that a successor of the pod would have."""
@@ -187,7 +208,9 @@ class Replay:
                 yield entry, claim
 
     def _without_pods(self) -> Iterator[Effect]:
-        entries = [(pod.meta.namespace, entry) for pod in self._pods for entry in pod.claims]
+        for kind, pod in self._idle:
+            yield from self._of_pod(pod, kind)
+        entries = [(pod.meta.namespace, entry) for _, pod in self._subjects for entry in pod.claims]
         for kind, known, used in (
             ("claim", self._claims, {(namespace, entry.claim) for namespace, entry in entries}),
             ("template", self._templates, {(namespace, entry.template) for namespace, entry in entries}),

@@ -20,6 +20,9 @@ class Inventory:
     pods: tuple[Pod, ...]
     namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """Their labels."""
+    idle: tuple[tuple[str, Pod], ...] = ()
+    """The kind and the pod template of workloads without pods. The engine does not know them: callers add
+    them."""
 
     @property
     def drivers(self) -> dict[str, AffinityDriver]:
