@@ -237,12 +237,19 @@ def _explain_groups(
 def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simulation]:
     from sharing_affinity.api.controllers import Ref
     from sharing_affinity.cli import simulate
-    from sharing_affinity.inspection import controller_manager, foresight, offline, workload_pods
+    from sharing_affinity.inspection import (
+        controller_manager,
+        foresight,
+        offline,
+        pod_affinity,
+        workload_pods,
+    )
     from sharing_affinity.manifests.documents import warn
 
     simulation = simulate.load_files(args, simulate.options_of(args))
     foresight.check_stored(simulation)
     warn(controller_manager.stalled(offline.run(simulation)))
+    warn(pod_affinity.doubts(simulation))
     target, workload = target._replace(namespace=target.namespace or "default"), None
     if target.kind != "Pod":
         workload = workload_pods.in_files(simulation, Ref(*target), args.namespace or "default")

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from sharing_affinity.cli._engine_options import options_of as options_of
-from sharing_affinity.command_errors import GOOD
+from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+
+if TYPE_CHECKING:
+    from sharing_affinity.inspection.simulation import Simulation
 
 _EPILOG = """\
 examples:
@@ -17,9 +21,10 @@ examples:
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?
   sharing-affinity simulate --cluster -f new.yaml --lock-preemption=evict
   sharing-affinity simulate --cluster -f new.yaml --repack
+  sharing-affinity simulate --cluster -f new.yaml --fail-on-pending      for CI
 
-Exit code: 0 whether or not all pods were placed, 2 for bad input, 3 without
-access to the cluster.
+Exit code: 0 whether or not all pods were placed, 1 only with --fail-on-pending,
+2 for bad input, 3 without access to the cluster.
 """
 
 
@@ -39,6 +44,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "--cluster",
         action="store_true",
         help="read the cluster, and take the files as applied to it; nothing is written",
+    )
+    parser.add_argument(
+        "--fail-on-pending",
+        action="store_true",
+        help="exit with 1 if a pod would stay pending, or if a rollout stops or can stop",
     )
     parser.add_argument(
         "-n",
@@ -96,9 +106,14 @@ def load_files(args: argparse.Namespace, options: Any) -> Any:
 
 def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _arguments
-    from sharing_affinity.cli._printing import explanations, formats, plans, rankings
-    from sharing_affinity.engine import Placed
-    from sharing_affinity.inspection import controller_manager, foresight, in_turn, offline, workloads
+    from sharing_affinity.inspection import (
+        controller_manager,
+        foresight,
+        in_turn,
+        offline,
+        pod_affinity,
+        workloads,
+    )
     from sharing_affinity.manifests.documents import warn
 
     _arguments.require_files(args)
@@ -112,13 +127,41 @@ def run(args: argparse.Namespace) -> int:
         simulation = load_files(args, options_of(args))
     foresight.check_stored(simulation)
     offline.run(simulation)
-    warn((*controller_manager.stalled(simulation), *workloads.missing(simulation)))
-    warn(in_turn.shortfall(simulation))
+    stalled, shortfall = list(controller_manager.stalled(simulation)), list(in_turn.shortfall(simulation))
+    warn((*stalled, *workloads.missing(simulation), *shortfall, *pod_affinity.doubts(simulation)))
+    _show(simulation, args)
+    if args.fail_on_pending:
+        _fail_on_pending(simulation, len(stalled), bool(shortfall))
+    return GOOD
+
+
+def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) -> None:
+    from sharing_affinity.api.keys import some
+    from sharing_affinity.inspection import pending
+    from sharing_affinity.manifests.documents import warn
+
+    waiting, unchecked = (["/".join(key) for key in keys] for keys in pending.find(simulation))
+    sys.stdout.flush()
+    if unchecked:
+        warn([f"not checked, because the operator would not place them: pod(s) {some(unchecked)}"])
+    problems = [f"{len(waiting)} pod(s) would stay pending: {some(waiting)}"] if waiting else []
+    problems += [f"{stalled} rollout(s) stop or can stop"] if stalled else []
+    problems += ["pods can stay pending if the workloads start in turn"] if fewer_in_turn else []
+    if problems:
+        raise CommandError("; ".join(problems), FINDINGS)
+
+
+def _show(simulation: Simulation, args: argparse.Namespace) -> None:
+    from sharing_affinity.cli._printing import explanations, formats, plans, rankings
+    from sharing_affinity.engine import Placed
+
     content = simulation.as_json()
     if args.output in ("json", "yaml"):
         formats.write(content, args.output)
-        return GOOD
+        return
     if args.cluster:
+        from sharing_affinity.cli import _what_if
+
         content = _what_if.of_pending_pods(simulation, content)
     formats.table(
         "Pods",
@@ -148,7 +191,6 @@ def run(args: argparse.Namespace) -> int:
     for key, decision in simulation.decisions.items():
         if isinstance(decision, Placed) and args.output == "wide":
             rankings.show("/".join(key), decision.node, decision.ranking)
-    return GOOD
 
 
 def _devices(allocation: Any) -> str:

@@ -69,9 +69,11 @@ def delete(simulation: Simulation, pod: Pod) -> None:
         simulation.decisions,
         simulation.notes,
         simulation.misfits,
+        simulation.bound,
     ):
         known.pop(pod.key, None)
     simulation.joined.discard(pod.key)
+    simulation.plain.discard(pod.key)
     engine.observe(Gone("Pod", namespace, name, uid), EPOCH)
     resolved = all(entry.claim for entry in pod.claims)
     keys = [(namespace, entry.claim) for entry in pod.claims] if resolved else list(simulation.claims)

@@ -208,6 +208,8 @@ class _Loader:
                     raw["spec"] = self._defaults.conversion.repeated(raw["spec"])
             self._pods.append(pod := parse_pod(raw))
             unknown = pod.unsupported
+            if not document.origin:
+                simulation.of_cluster.add(pod.key)
             if kueue.has_topology(raw):
                 simulation.in_topology.add(pod.key)
         elif kind == "ResourceClaim":

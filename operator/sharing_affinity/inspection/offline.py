@@ -27,7 +27,7 @@ from sharing_affinity.engine import (
 )
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.extraction import RequestKeys
-from sharing_affinity.inspection import kube_scheduler, repacking, rollout_steps
+from sharing_affinity.inspection import kube_scheduler, pod_affinity, repacking, rollout_steps
 from sharing_affinity.inspection.loading import build as build
 from sharing_affinity.inspection.loading import load as load
 from sharing_affinity.inspection.simulation import JSON
@@ -109,17 +109,22 @@ def settle(simulation: Simulation) -> None:
     engine, decisions, now = simulation.engine, simulation.decisions, simulation.now
     schedule = partial(kube_scheduler.schedule, simulation)
     arrived, simulation.arrived = simulation.arrived, []
-    schedule({*arrived, *simulation.misfits})
+    has_news = schedule({*arrived, *simulation.misfits})
     while True:
         for decided in engine.run_until_settled(now, _no_uuid):
             if isinstance(decision := decided.decision, Placed):
-                decisions[decided.pod] = decision
+                decisions[decided.pod], has_news = decision, True
                 _write(simulation, decision)
                 sharing = (simulation.users[write.namespace, write.name] for write in decision.writes)
                 schedule(set(chain.from_iterable(sharing)))
                 continue
             decisions |= {pod: decision for pod in decided.pods if not isinstance(decisions.get(pod), Placed)}
-        if not schedule(list(simulation.misfits)):
+        if schedule(list(simulation.misfits)):
+            has_news = True
+        elif (followers := pod_affinity.refused(simulation)) and has_news:
+            has_news = False
+            engine.renew()
+        elif not pod_affinity.bind_awaited(simulation, followers):
             return
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey
+from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import preemption
 from sharing_affinity.manifests.documents import Document
@@ -79,6 +79,14 @@ class Simulation:
     misfits: dict[PodKey, Finding] = field(default_factory=dict)
     """Pending pods whose claims were allocated without a decision on them: those that fit on the node of the
     claims, and why the others do not."""
+    followers: set[PodKey] = field(default_factory=set)
+    """The pods with claims and required affinity or spread, as long as they may lack a node."""
+    plain: set[PodKey] = field(default_factory=set)
+    bound: dict[PodKey, tuple[str, bool]] = field(default_factory=dict)
+    """Pending pods without claims: those without a node, and those that got one because other pods must run
+    beside them. The flag says whether other nodes would have done too."""
+    of_cluster: set[PodKey] = field(default_factory=set)
+    """The pods that were read from a cluster, and are not in the files."""
     moves: list[JSON] = field(default_factory=list)
     """What repacking has done."""
     repacked: tuple[int, int] | None = None
@@ -104,6 +112,10 @@ class Simulation:
         if not pod.finished and not pod.node_name and not pod.meta.deleting:
             self.pods[pod.key] = pod
             self.arrived.append(pod.key)
+            if not pod.claims:
+                self.plain.add(pod.key)
+            elif pod.pod_affinity or pod.spread:
+                self.followers.add(pod.key)
         for entry in pod.claims:
             self.users.setdefault((pod.meta.namespace, entry.claim), []).append(pod.key)
 
@@ -136,6 +148,9 @@ class Simulation:
         node, message = self.settled_on(self.every_pod[key]), ""
         if isinstance(decision, Placed):
             node, reason = decision.node, "Allocated"
+        elif key in self.bound:
+            node, reason = self.bound[key][0], Reason.NOT_OURS.value
+            message = "kube-scheduler would place the pod, and other pods must run beside it"
         elif node is not None and key in self.misfits:
             reason, message = "AlreadyAllocated", f"{elsewhere(node)}: {self.misfits[key].sentence}"
             node = None

@@ -135,6 +135,37 @@ def stage(cluster, tmp_path):
     made.close()
 
 
+def test_pods_follow_each_other_and_a_pod_without_claims(stage):
+    def beside(app):
+        term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": app}}}
+        return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+
+    stage.publish(node := stage.node("a"), ["eth1"])
+    plain = {"resourceClaims": [], "nodeSelector": {"kubernetes.io/hostname": node}}
+    pods, locks, warnings = stage.play(
+        *stage.templates("blue"),
+        workload("Deployment", "api", "blue", beside("cache"), replicas=2),
+        workload("Deployment", "cache", "blue", beside("store")),
+        workload("Deployment", "store", "", plain),
+    )
+    assert (pods, locks) == ({("api", True): 2, ("cache", True): 1, ("store", True): 1}, ["blue"])
+    assert "affinity" not in warnings
+
+
+def test_a_check_counts_only_the_pending_pods_of_the_files(stage):
+    def check(*manifests):
+        stage.file.write_text(yaml.safe_dump_all(manifests))
+        flags = ("--cluster", "--fail-on-pending", "-n", stage.namespace, "-f", stage.file)
+        return command(stage.admin, "simulate", *flags).returncode
+
+    stage.publish(stage.node("a"), ["eth1"])
+    web, db = workload("Deployment", "web", "blue"), workload("Deployment", "db", "red")
+    stage.play(*stage.templates("blue", "red"), web)
+    assert (check(web), check(db)) == (0, 1)
+    assert stage.play(db)[0] == {("db", False): 1}
+    assert (check(web), check(db)) == (0, 1)
+
+
 def test_a_new_driver_and_all_kinds_of_workloads(stage):
     taint = {"key": "special", "effect": "NoSchedule"}
     for name, options in {"a": {}, "b": {"unschedulable": True}, "c": {"taints": [taint]}}.items():

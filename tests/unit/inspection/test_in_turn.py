@@ -38,3 +38,9 @@ def test_a_second_run_needs_several_workloads_and_a_placed_pod(cli, devices, cou
     with mock.patch.object(offline, "play", wraps=offline.play) as play:
         cli.answer("simulate", "-f", cli.file(*services(devices, count), plain))
     assert play.call_count == runs
+
+
+def test_a_shortfall_in_turn_fails_a_check(cli):
+    code, _, err = cli.run("simulate", "--fail-on-pending", "-f", cli.file(*services(24, 20)))
+    assert code == 1
+    assert "pods can stay pending if the workloads start in turn" in err

@@ -1,0 +1,41 @@
+"""Finds the pods that make ``simulate --fail-on-pending`` fail, and those of which it knows nothing."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine import Placed, PodKey, Reason
+from sharing_affinity.inspection.simulation import Simulation
+
+_NOT_SIMULATED: Final = (
+    Cause.WITHOUT_CLAIMS, Cause.ALLOCATED, Cause.GATED, Cause.OTHER_SCHEDULER, Cause.ORDINARY_DEVICES,
+    Cause.ORDINARY_DEVICES_FREE, Cause.UNFENCED,
+)  # fmt: skip
+"""Why the operator leaves a pod alone that may still run. For other reasons, no scheduler finds a device."""
+
+
+class Pending(NamedTuple):
+    """``unchecked`` are the pods with claims that only a scheduler decides on."""
+
+    waiting: list[PodKey]
+    unchecked: list[PodKey]
+
+
+def find(simulation: Simulation) -> Pending:
+    """Sort the pods without a node. Those of a cluster count only if their workload is in the files."""
+    own = {pod.key for rollout in simulation.applied for pod in (*rollout.plan.current, *rollout.old)}
+    own.update(key for rollout in simulation.applied for key in rollout.made)
+    found = Pending([], [])
+    for key, pod in sorted(simulation.pods.items()):
+        decision = simulation.decisions[key]
+        if isinstance(decision, Placed) or simulation.node_of(key) is not None:
+            continue
+        if key in simulation.of_cluster and key not in own:
+            continue
+        cause = decision.finding and decision.finding.cause
+        if key in simulation.misfits or decision.reason is not Reason.NOT_OURS or cause not in _NOT_SIMULATED:
+            found.waiting.append(key)
+        elif pod.claims:
+            found.unchecked.append(key)
+    return found
