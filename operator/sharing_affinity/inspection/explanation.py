@@ -20,6 +20,7 @@ from sharing_affinity.inspection import (
     odd_holders,
     offline,
     partial_view,
+    pod_devices,
     preemption,
     reported,
     reservations,
@@ -81,6 +82,8 @@ def _reported(simulation: Simulation, pod: Pod) -> dict[str, Any]:
 
 def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: bool) -> dict[str, Any]:
     placed = simulation.decisions.get(key := pod.key)
+    if key in simulation.bound:
+        return content | {"node": simulation.bound[key][0], "reason": "Allocatable"}
     if key not in simulation.decisions and (binding := binding_conditions.unmet(simulation, pod)):
         return content | {
             "node": None,
@@ -100,11 +103,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
         elif decision.node in simulation.engine.down_nodes():
             content["finding"] = finding_fields(Cause.ON_DOWN_NODE(node=decision.node))
-        content["devices"] = [
-            {name: result[name] for name in ("request", "driver", "pool", "device")}
-            for write in decision.writes
-            for result in write.allocation["devices"]["results"]
-        ]
+        content["devices"] = pod_devices.devices(simulation, pod, decision)
         return content
     if isinstance(decision, Unplaced) and not brief:
         engine = simulation.engine
@@ -190,14 +189,15 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
 
 
 def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
+    content = {"devices": pod_devices.devices(simulation, pod)}
     if stuck := stuck_holders.of_pod(simulation, pod):
-        return {"finding": finding_fields(finding or stuck)}
+        return {**content, "finding": finding_fields(finding or stuck)}
     if failure := failed_starts.failure(simulation, pod):
-        return {"finding": finding_fields(finding or failure), "neverStarted": True}
+        return {**content, "finding": finding_fields(finding or failure), "neverStarted": True}
     if finding is None and pod.phase == "Pending":
         ordinary = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
         finding = failed_starts.refusal(simulation, pod) or ordinary
-    return {"finding": finding and finding_fields(finding)}
+    return {**content, "finding": finding and finding_fields(finding)}
 
 
 def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:

@@ -25,7 +25,7 @@ def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
         brief = explanation(simulation, pod.key, brief=True)
         if (key := _likeness(simulation, pod, brief)) not in found:
             found[key] = {"pods": [], "answer": explanation(simulation, pod.key)}
-        found[key]["pods"].append({**pod_fields(pod.key), "node": brief["node"]})
+        found[key]["pods"].append({**pod_fields(pod.key), "node": brief["node"], "devices": brief["devices"]})
     return sorted(found.values(), key=lambda group: (is_fine(group["answer"]), -len(group["pods"])))
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+import re
 
 import pytest
 from compatibility import schemas
@@ -126,7 +127,9 @@ def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
             alice.kubectl("rollout", "restart", f"deployment/{name}")
             start(site, new_pod(site, name, old=pod))
             eventually("the end of the rollout", lambda pod=pod: site.gone(pod))
-            assert alice.explain(f"deployment/{name}").returncode == 0
+            healthy = alice.explain(f"deployment/{name}")
+            assert healthy.returncode == 0
+            assert re.search(rf"/eth\d +{site.driver} +subnet=blue\n", healthy.stdout), healthy.stdout
             assert theirs() == before
 
 
@@ -169,4 +172,6 @@ def test_with_view_the_answer_comes_from_pod_claims_and_events(kubeconfig, site)
 
         site.delete_pod("holder")
         site.until_bound("waiter")
-        assert alice.answer("waiter")["node"] == node
+        answer = alice.answer("waiter")
+        assert answer["node"] == node
+        assert [(one["device"], one["setting"]) for one in answer["devices"]] == [("eth1", {"subnet": "b"})]

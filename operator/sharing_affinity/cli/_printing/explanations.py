@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
-from sharing_affinity.api.keys import some
+from sharing_affinity.api.keys import key_map, render, some
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE, is_fine
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
 _HOLDERS: Final = "neverStartedHolders"
 _STUCK: Final = "stuckHolders"
+_DEVICES: Final = 10
+"""Rows of devices for a group of pods, except with ``-o wide``."""
 
 
 def show_groups(content: Mapping[str, Any], wide: bool) -> None:
@@ -45,13 +48,10 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         print(
             formats.wrap(f"{pod}: {reason} on node{'s' * (len(hosts) > 1)} {listed(hosts)}{never}", "  ", "")
         )
-        if content["devices"] and not alike[1:]:
-            rows = [(d["request"], f"{d['pool']}/{d['device']}", d["driver"]) for d in content["devices"]]
-            print()
-            formats.table("", ("REQUEST", "DEVICE", "DRIVER"), rows)
-        show_ranking(content)
         if finding:
             print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
+        _show_devices(alike or [content], wide)
+        show_ranking(content)
         return
     nodes, rest = content["nodes"], content["rest"]
     message = finding["reason"] if finding else content["message"]
@@ -109,6 +109,28 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         print("What to do:")
     for actor, text in advice:
         print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+
+
+def _show_devices(pods: Sequence[Mapping[str, Any]], wide: bool) -> None:
+    """Print the devices of one pod, or those of several with the number of pods on each."""
+    counts = Counter(row for pod in pods for row in dict.fromkeys(map(_device_row, pod["devices"])))
+    if not counts:
+        return
+    print()
+    header = ("REQUEST", "DEVICE", "DRIVER", "SETTING")
+    if not pods[1:]:
+        formats.table("", header, counts)
+        return
+    rows = [(*row[:3], str(count), row[3]) for row, count in sorted(counts.items())]
+    formats.table("", (*header[:3], "PODS", header[3]), rows if wide else rows[:_DEVICES])
+    if rows[_DEVICES:] and not wide:
+        print(f"and {len(rows) - _DEVICES} more; -o wide lists all")
+
+
+def _device_row(device: Mapping[str, Any]) -> tuple[str, str, str, str]:
+    setting = "unknown" if device["setting"] is None else render(key_map(device["setting"]))
+    name = f"{device['pool']}/{device['device']}"
+    return device["request"], name, device["driver"], "-" if device["setting"] == {} else setting
 
 
 def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:

@@ -1,0 +1,58 @@
+"""Names the devices of a placed pod, each with the setting that the pod has there.
+
+The setting comes from the record on the claim. So whoever may read the claim sees it, and nobody else.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+from sharing_affinity.api import BadObject, Claim, KeyMap, Pod, parse_claim
+from sharing_affinity.api.claims import AllocationResult
+from sharing_affinity.api.keys import NAMESPACE_KEY
+from sharing_affinity.api.record import RecordedResult
+from sharing_affinity.engine import Placed
+from sharing_affinity.inspection import partial_view
+from sharing_affinity.inspection.simulation import JSON, Simulation
+
+
+def devices(simulation: Simulation, pod: Pod, placed: Placed | None = None) -> list[JSON]:
+    """The devices that a decision gives the pod, and those of its allocated claims."""
+    writes = {write.name: write for write in placed.writes} if placed else {}
+    found = [_row(name, one, one.keys) for name, write in writes.items() for one in write.record.results]
+    for name in dict.fromkeys(entry.claim for entry in pod.claims if entry.claim not in writes):
+        if (raw := simulation.claims.get((pod.meta.namespace, name))) is not None:
+            with suppress(BadObject):  # the loader has warned of it
+                found += _allocated(simulation, parse_claim(raw))
+    return found
+
+
+def _allocated(simulation: Simulation, claim: Claim) -> Iterator[JSON]:
+    if (allocation := claim.allocation) is None:
+        return
+    record = claim.record.results if claim.record and allocation.fits(claim.record) else ()
+    recorded = {one.identity: one.keys for one in record}
+    for result in allocation.results:
+        keys = recorded[result.identity] if recorded else _extracted(simulation, claim, result)
+        yield _row(claim.meta.name, result, keys)
+
+
+def _extracted(simulation: Simulation, claim: Claim, result: AllocationResult) -> KeyMap | None:
+    """Look up the keys of a claim without a record, such as one that kube-scheduler has allocated."""
+    if not partial_view.can_decide(simulation.unseen):
+        return None
+    pools = simulation.engine.lock_table([(result.driver, result.pool)])
+    holders = (h for pool in pools for d in pool.devices if d.device == result.device for h in d.holders)
+    return next((h.keys for h in holders if (h.uid, h.request) == (claim.meta.uid, result.request)), ())
+
+
+def _row(claim: str, result: AllocationResult | RecordedResult, keys: KeyMap | None) -> JSON:
+    return {
+        "request": result.request,
+        "driver": result.driver,
+        "pool": result.pool,
+        "device": result.device,
+        "claim": claim,
+        "setting": None if keys is None else {key: value for key, value in keys if key != NAMESPACE_KEY},
+    }
