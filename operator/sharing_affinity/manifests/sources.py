@@ -89,6 +89,8 @@ def _walk(folder: Path, recursive: bool) -> Iterator[str]:
         if not entry.is_dir():
             if entry.name.endswith(_EXTENSIONS):
                 yield str(entry)
+        elif recursive and (entry / "Chart.yaml").exists():
+            print(f"warning: {entry}: a Helm chart is left out; pipe helm template to -f -", file=sys.stderr)
         elif recursive and not entry.is_symlink():
             yield from _walk(entry, recursive)
 

@@ -42,6 +42,15 @@ def test_a_kustomization_is_named_before_its_patch_ends_the_command(cli):
     assert f"use -k {cli.folder}\n{cli.folder}/patch.yaml:1: not a Kubernetes object" in err
 
 
+def test_a_helm_chart_in_a_tree_is_left_out(cli):
+    cli.file(*BASE)
+    code, out, _ = cli.run("simulate", "-R", "-f", str(cli.folder))
+    (cli.folder / "chart").mkdir()
+    cli.file({"apiVersion": "v2", "name": "shop"}, name="chart/Chart.yaml")
+    warning = f"warning: {cli.folder}/chart: a Helm chart is left out; pipe helm template to -f -\n"
+    assert cli.run("simulate", "-R", "-f", str(cli.folder)) == (code, out, warning)
+
+
 def test_the_kustomization_of_flux_is_an_unknown_kind(cli):
     flux = {
         "apiVersion": "kustomize.toolkit.fluxcd.io/v1",
