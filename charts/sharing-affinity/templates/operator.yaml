@@ -171,6 +171,12 @@ rules:
   - get
   - list
 - apiGroups:
+  - batch
+  resources:
+  - cronjobs
+  verbs:
+  - list
+- apiGroups:
   - ''
   resources:
   - pods
