@@ -131,6 +131,8 @@ def _why_stalled(rollout: Rollout) -> str:
     if rollout.ends_with_luck:
         advice = "" if rollout.plan.costs else f"; {_BY_DEVICE}"
         return f"the rollout can stop, depending on which old pods Kubernetes removes first{advice}"
+    if rollout.awaits_others:
+        return "the rollout can stop: new pods wait for devices that Jobs or other pods hold until they end"
     if not rollout.left:
         return f"the rollout stops because {len(rollout.starting)} new pod(s) stay pending"
     return f"the rollout stops because new pods stay pending; {rollout.left} old pod(s) keep their devices"

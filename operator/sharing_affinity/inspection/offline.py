@@ -14,6 +14,7 @@ from itertools import chain
 
 from sharing_affinity.api import names
 from sharing_affinity.api import record as records
+from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import (
     Applied,
@@ -30,7 +31,7 @@ from sharing_affinity.extraction import RequestKeys
 from sharing_affinity.inspection import kube_scheduler, pod_affinity, repacking, rollout_steps
 from sharing_affinity.inspection.loading import build as build
 from sharing_affinity.inspection.loading import load as load
-from sharing_affinity.inspection.simulation import JSON
+from sharing_affinity.inspection.simulation import JSON, Rollout
 from sharing_affinity.inspection.simulation import Simulation as Simulation
 from sharing_affinity.inspection.simulation import device_rows as device_rows
 from sharing_affinity.manifests import naming
@@ -60,7 +61,7 @@ def run(simulation: Simulation) -> Simulation:
         if isinstance(decisions.get(key), NotServed | None):
             decisions[key] = engine.decide(key, EPOCH, _no_uuid)
     for rollout in simulation.rollouts:
-        _name_remedies(simulation, rollout.starting)
+        _name_remedies(simulation, rollout)
     if simulation.reload and any(rollout.has_chance for rollout in simulation.rollouts):
         _try_luck(simulation, simulation.reload())
     return simulation
@@ -74,14 +75,17 @@ def play(simulation: Simulation) -> None:
         settle(simulation)
 
 
-def _name_remedies(simulation: Simulation, pods: Iterable[PodKey]) -> None:
+def _name_remedies(simulation: Simulation, rollout: Rollout) -> None:
     """Give the pending pods of a stopped rollout the message that they would get in a cluster."""
-    engine, decisions = simulation.engine, simulation.decisions
+    engine, decisions, pods = simulation.engine, simulation.decisions, rollout.starting
     refused = {key: decision for key in pods if isinstance(decision := decisions.get(key), Unplaced)}
     if refused:
         answer = final_answer(lambda: engine.explain(min(refused), simulation.now), engine.extract)
         if isinstance(answer, Unplaced) and answer.stall is not None:
             decisions |= {key: replace(decision, stall=answer.stall) for key, decision in refused.items()}
+        if isinstance(answer, Unplaced) and not (answer.stall and answer.stall.cause is Cause.STALLED):
+            running = (pod for pod in simulation.every_pod.values() if pod.node_name and not pod.finished)
+            rollout.awaits_others = any(pod.claims and pod.ends_by_itself for pod in running)
 
 
 def _try_luck(simulation: Simulation, again: Simulation) -> None:

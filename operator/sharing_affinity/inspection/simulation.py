@@ -36,6 +36,8 @@ class Rollout:
     has_chance: bool = False
     """Whether the controller may also remove the old pods in a better order."""
     ends_with_luck: bool = False
+    awaits_others: bool = False
+    """Whether it may go on when pods have ended by themselves, which is not played."""
 
     @property
     def left(self) -> int:

@@ -130,6 +130,14 @@ def test_the_pods_of_a_stopped_rollout_are_told_a_remedy_that_ends_it(cli):
     assert dump.apply(strategy=rolling(0, 5)) == ""
 
 
+@pytest.mark.parametrize(("policy", "warning"), [("Never", "can stop"), ("Always", "stops")])
+def test_a_rollout_is_not_said_to_stop_if_a_pod_in_its_way_ends_by_itself(cli, policy, warning):
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a").run("n1/a", 2)
+    claim = o.allocated(o.claim("other", "C"), "a", pool="n2")
+    dump.objects += [claim, o.pod("other", nodeName="n2", restartPolicy=policy)]
+    assert dump.apply() == warning
+
+
 def test_recreate_keeps_the_device_from_a_waiting_pod(cli):
     dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
     dump.objects += [o.claim("waiter", "W"), o.pod("waiter", created="2020-01-01T00:00:00Z")]
