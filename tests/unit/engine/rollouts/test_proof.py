@@ -105,6 +105,12 @@ def test_a_job_may_free_the_cpu_beside_a_clean_device():
     assert remedies(world) is None
 
 
+def test_a_claim_that_has_outlasted_its_pod_is_about_to_be_released():
+    world = beside("ReplicaSet/other")
+    world.gone("Pod", "other", "default")
+    assert remedies(world) is None
+
+
 def test_victims_free_their_device():
     world = beside("ReplicaSet/other", "evict", -1)
     assert world.evicted == ["other"]

@@ -32,7 +32,7 @@ from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
@@ -66,6 +66,7 @@ class Rehearsal:
         self._waiters, self._now = (waiter, *others), now
         self._claims = {pod.key: state.open_claims(pod) for pod in self._waiters}
         self._left: set[PodKey] = set()
+        self._looked_at: set[PoolId] = set()
         self._came: set[PodKey] = set()
         self._cleaned: set[DeviceId] = set()
         self.closed: set[DeviceId] = set()
@@ -139,8 +140,26 @@ class Rehearsal:
             leave()
             self._note(pod.node_name, leave)
 
+    def release_unused(self, node: Node) -> bool:
+        """Release the claims on a node that have outlasted their pod. Returns whether there were any."""
+        state, found = self._state, False
+        for node_pool in state.pool_cache.node_pools(node):
+            if (pool := node_pool.pool).id in self._looked_at:
+                continue
+            self._looked_at.add(pool.id)
+            for uid in list(state.ledger.claims_in(pool.id)):
+                hold = state.ledger.holds_of(uid)[0][1]
+                claim = state.claims.get((hold.namespace, hold.claim))
+                is_unused = claim is not None and claim.owner_pod and not state.live_pods(claim)
+                if claim and is_unused and not stuck_users(state, claim, self._now):
+                    self._recall(node.name)
+                    self._world.hold(uid, ())
+                    self._note(node.name, partial(self._world.hold, uid, ()))
+                    found = True
+        return found
+
     def pods_on(self, node: str) -> list[PodKey]:
-        self._left_in_step -= 1 / 16
+        self._left_in_step -= 1 / 4
         return list(self._state.usage.load(node).pods)
 
     def arrive(

@@ -60,6 +60,7 @@ class Remedies:
         self._waiter = own.waiters[0]
         self._held = {one.workload: self._devices_of(one) for one in (own, *others)}
         self.sharers = self._sharers(others)
+        others = sorted(others, key=lambda one: one.workload.namespace != own.workload.namespace)
         played = [one for one in (*self.sharers, *others) if one.kind != "DaemonSet" and one.old]
         played = list({one.workload: one for one in played}.values())[:PLAYED]
         self._release = [own, *(one for one in played if one in self.sharers)]

@@ -150,12 +150,13 @@ class Verdict:
         shrinking = {service_of(state.pods[key]) for key in state.terminating}
         for workload in sorted(one for one in shrinking if one and one.kind == "StatefulSet"):
             victims.update(pod.meta.uid for pod in self._courses.surplus(workload))
-        for name in list(state.nodes):
+        for name, node in list(state.nodes.items()):
             pods = list(filter(None, map(state.pods.get, rehearsal.pods_on(name))))
             ending = [
                 pod for pod in pods if pod.ends_by_itself or pod.meta.deleting or pod.meta.uid in victims
             ]
-            if ending and (name in matching or any(pod.claims for pod in pods)):
+            is_near = name in matching or any(pod.claims for pod in pods)
+            if is_near and (rehearsal.release_unused(node) or ending):
                 self.played += len(ending)
                 rehearsal.leave(ending)
                 # Each pod of a DaemonSet needs its own node.
