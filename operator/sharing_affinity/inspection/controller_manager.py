@@ -111,6 +111,8 @@ def stalled(simulation: Simulation) -> Iterator[str]:
         if rollout.is_over and (rival := _rival(simulation, rollout)):
             why = f"the rollout can stop, because pod {rival} has closed one of its devices, and may get it"
             yield rollout.plan.workload.describe("", why)
+        elif rollout.is_over and rollout.races:
+            yield rollout.plan.workload.describe("", _why_stalled(rollout))
 
 
 def _rival(simulation: Simulation, rollout: Rollout) -> str:
@@ -131,6 +133,8 @@ def _why_stalled(rollout: Rollout) -> str:
     if rollout.ends_with_luck:
         advice = "" if rollout.plan.costs else f"; {_BY_DEVICE}"
         return f"the rollout can stop, depending on which old pods Kubernetes removes first{advice}"
+    if rollout.races:
+        return "the rollout can stop, depending on which workload gets the free room first"
     if rollout.awaits_others:
         return "the rollout can stop: new pods wait for devices that Jobs or other pods hold until they end"
     if not rollout.left:

@@ -7,10 +7,12 @@ names. Time stands still, and only a rollout or repacking releases devices.
 from __future__ import annotations
 
 import hashlib
+from collections import deque
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 from itertools import chain
+from typing import Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api import record as records
@@ -38,6 +40,9 @@ from sharing_affinity.manifests import naming
 from sharing_affinity.manifests.inventory import EPOCH as EPOCH
 from sharing_affinity.manifests.inventory import identity_of
 
+_ORDERS: Final = 4
+"""The most rollouts that each go first in a play of their own."""
+
 
 def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
     """Nodes with the names that slices contain, for callers who may not list nodes."""
@@ -64,6 +69,7 @@ def run(simulation: Simulation) -> Simulation:
         _name_remedies(simulation, rollout)
     if simulation.reload and any(rollout.has_chance for rollout in simulation.rollouts):
         _try_luck(simulation, simulation.reload())
+    _try_orders(simulation)
     return simulation
 
 
@@ -97,6 +103,23 @@ def _try_luck(simulation: Simulation, again: Simulation) -> None:
     stopped = {identity_of(rollout.plan.workload.raw) for rollout in again.rollouts}
     for rollout in simulation.rollouts:
         rollout.ends_with_luck = identity_of(rollout.plan.workload.raw) not in stopped
+
+
+def _try_orders(simulation: Simulation) -> None:
+    """Note which rollouts end otherwise if one of them is quicker than the rest."""
+    rollouts = {identity_of(one.plan.workload.raw): one for one in simulation.applied if one.plan.old}
+    if simulation.reload is None or len(rollouts) < 2:
+        return
+    for first in list(rollouts)[:_ORDERS]:
+        again = simulation.reload()
+        again.unapplied = deque(
+            sorted(again.unapplied, key=lambda r: identity_of(r.plan.workload.raw) != first)
+        )
+        check_stored(again)
+        play(again)
+        stopped = {identity_of(rollout.plan.workload.raw) for rollout in again.rollouts}
+        for key, rollout in rollouts.items():
+            rollout.races |= rollout.is_over == (key in stopped)
 
 
 def check_stored(simulation: Simulation) -> None:

@@ -36,6 +36,8 @@ class Rollout:
     has_chance: bool = False
     """Whether the controller may also remove the old pods in a better order."""
     ends_with_luck: bool = False
+    races: bool = False
+    """Whether it ends or stops depending on which of several rollouts goes first."""
     awaits_others: bool = False
     """Whether it may go on when pods have ended by themselves, which is not played."""
 

@@ -1,5 +1,8 @@
 """When the controllers replace old pods, and what `simulate` says if they cannot."""
 
+import json
+import re
+
 import pytest
 from harness import objects as o
 from harness.apps import template, workload
@@ -136,6 +139,17 @@ def test_a_rollout_is_not_said_to_stop_if_a_pod_in_its_way_ends_by_itself(cli, p
     claim = o.allocated(o.claim("other", "C"), "a", pool="n2")
     dump.objects += [claim, o.pod("other", nodeName="n2", restartPolicy=policy)]
     assert dump.apply() == warning
+
+
+@pytest.mark.parametrize("names", ["vw", "wv"])
+def test_two_rollouts_race_for_one_clean_device(cli, names):
+    """The old device of v stays locked. So w stops if v takes the clean one, and v can follow w otherwise."""
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a", "n3/a").run("n1/a", 1).hold("n2/a")
+    other = json.dumps(Dump(cli, "Deployment").run("n2/a", 1).objects[-2:]).replace("w-", "v-")
+    dump.objects += [*json.loads(other.replace('"w"', '"v"')), template("c", o.claim("x", "C")["spec"])]
+    manifests = [workload("Deployment", name, {"v": "c", "w": "b"}[name], replicas=1) for name in names]
+    _, _, err = cli.run("simulate", "-f", dump.file(*manifests))
+    assert re.findall("Deployment default/(.).* the rollout (stops|can stop)", err) == [("w", "can stop")]
 
 
 def test_recreate_keeps_the_device_from_a_waiting_pod(cli):
