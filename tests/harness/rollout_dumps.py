@@ -63,12 +63,14 @@ class Dump:
         self.objects.append(o.allocated(o.claim(f"other-{len(self.objects)}", "A"), device, pool=node))
         return self
 
-    def apply(self, claim_template="b", pod=None, **spec):
-        """Return the warning, and keep its text and the old pods that are left."""
+    def apply(self, claim_template="b", pod=None, version="1.37", **spec):
+        """Return the warning, and keep its text, the old pods that are left, and the new pods."""
         size = {} if self._kind == "DaemonSet" else {"replicas": self._pods}
         manifest = workload(self._kind, "w", claim_template, pod, **(size | spec))
-        code, out, self.errors = self._cli.run("simulate", "-o", "json", "-f", self.file(manifest))
+        flags = ("--kubernetes-version", version, "-o", "json")
+        code, out, self.errors = self._cli.run("simulate", *flags, "-f", self.file(manifest))
         assert code == 0, self.errors
+        self.made = {pod["name"]: bool(pod["node"]) for pod in json.loads(out)["pods"]}
         claims = (claim["name"] for claim in json.loads(out)["claims"])
         self.left = sorted(int(name[2:]) for name in claims if re.fullmatch(r"w-\d+", name))
         return "".join(re.findall("the rollout (stops|can stop)", self.errors))

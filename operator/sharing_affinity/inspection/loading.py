@@ -121,7 +121,7 @@ class _Loader:
         self._shift_ends(now)
         self._prepare_preemption(now)
         self._stop_start_times(now)
-        plans = workloads.plans(inventory, self._defaults)
+        plans = workloads.plans(inventory, self._defaults, self._engine.options.kubernetes_version)
         if inventory.problems:
             raise InputError(dict.fromkeys(inventory.problems))
         self._show_workloads(plans)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import deque
 
 from sharing_affinity.api import Pod, parse_pod
+from sharing_affinity.api.stateful_sets import StatefulUpdate, ordinal_of
 from sharing_affinity.engine import Placed, PodKey, Reason
 from sharing_affinity.engine.workloads.removal_order import is_serving
 from sharing_affinity.inspection import controller_manager, removal_order
@@ -23,8 +24,13 @@ def prepare(plan: Plan, pods: list[JSON]) -> Rollout:
         return Rollout(plan, deque(pods), deque(plan.old))
     missing = len(pods) - len(plan.old)
     successors = {old.key: new for old, new in zip(plan.old, pods[missing:], strict=True)}
-    old = plan.old if plan.ordered else sorted(plan.old, key=is_serving)
-    return Rollout(plan, deque(pods[:missing]), deque(old), successors=successors)
+    if plan.stateful:
+        return Rollout(
+            plan, deque(sorted(pods[:missing], key=_ordinal)), deque(plan.old), successors=successors
+        )
+    return Rollout(
+        plan, deque(pods[:missing]), deque(sorted(plan.old, key=is_serving)), successors=successors
+    )
 
 
 def begin(simulation: Simulation, count: int) -> None:
@@ -35,8 +41,12 @@ def begin(simulation: Simulation, count: int) -> None:
         excess = removal_order.of_scale_down(simulation, rollout)[: plan.excess] if plan.excess else []
         for pod in (*plan.surplus, *excess):
             controller_manager.delete(simulation, pod)
-        awaited = (*plan.current, *(plan.old if plan.ordered else ()))
+        awaited = (*plan.current, *(plan.old if plan.stateful else ()))
         rollout.starting = [pod.key for pod in awaited if pod.key in simulation.pods]
+        if plan.stateful:
+            rollout.members = {ordinal_of(pod.meta.name): pod for pod in plan.old}
+            settled = (pod for pod in plan.old if pod.key not in simulation.pods)
+            rollout.unready = {ordinal_of(pod.meta.name) for pod in settled if not is_serving(pod)}
         simulation.rollouts.append(rollout)
         simulation.applied.append(rollout)
     _step_all(simulation)
@@ -61,7 +71,9 @@ def _step_all(simulation: Simulation) -> bool:
 def _step(simulation: Simulation, rollout: Rollout) -> bool:
     before = len(rollout.made), rollout.left
     rollout.starting = [key for key in rollout.starting if not _is_available(simulation, key)]
-    if rollout.plan.in_place:
+    if rollout.plan.stateful:
+        _replace_members(simulation, rollout, rollout.plan.stateful)
+    elif rollout.plan.in_place:
         _replace_in_place(simulation, rollout)
     else:
         _replace_anywhere(simulation, rollout)
@@ -89,19 +101,42 @@ def _scale_up(simulation: Simulation, rollout: Rollout) -> bool:
     return count > 0
 
 
+def _replace_members(simulation: Simulation, rollout: Rollout, update: StatefulUpdate) -> None:
+    """Take the steps of a StatefulSet. Outside of a rollout, all its pods are made at once."""
+    version, new = simulation.engine.options.kubernetes_version, rollout.new
+    in_order = rollout.plan.replaces and not update.parallel
+    while True:
+        unavailable = {ordinal_of(name) for _, name in rollout.starting}
+        while new and not (in_order and any(other < _ordinal(new[0]) for other in unavailable)):
+            unavailable.add(ordinal_of(_create(simulation, rollout, new.popleft()).meta.name))
+        if update.parallel:
+            unavailable |= rollout.unready
+        if not (ordinals := update.deleted_next(version, rollout.members, unavailable)):
+            return
+        gone = [*map(rollout.members.pop, ordinals)]
+        for pod in gone:
+            controller_manager.delete(simulation, pod)
+            rollout.old.remove(pod)
+        rollout.unready.difference_update(ordinals)
+        keys = {pod.key for pod in gone}
+        new.extend(sorted(map(rollout.successors.pop, keys), key=_ordinal))
+        rollout.starting = [key for key in rollout.starting if key not in keys]
+
+
+def _ordinal(pod: JSON) -> int:
+    return ordinal_of(pod["metadata"]["name"])
+
+
 def _replace_in_place(simulation: Simulation, rollout: Rollout) -> None:
-    """Take the steps of a StatefulSet or DaemonSet, in which each old pod has its own successor."""
+    """Take the steps of a DaemonSet, in which each old pod has its own successor."""
     plan, old, surging = rollout.plan, rollout.old, rollout.surging
     while rollout.new:
         _create(simulation, rollout, rollout.new.popleft())
     starting = set(rollout.starting)
     for key in [key for key in surging if key not in starting]:
         controller_manager.delete(simulation, surging.pop(key))
-    if plan.ordered and starting:
-        return
     while old:
-        is_down = not plan.ordered and not is_serving(old[0])
-        if is_down or len(rollout.starting) < plan.unavailable:
+        if not is_serving(old[0]) or len(rollout.starting) < plan.unavailable:
             controller_manager.delete(simulation, old[0])
             _create(simulation, rollout, rollout.successors.pop(old.popleft().key))
         elif len(surging) < plan.surge:

@@ -32,6 +32,10 @@ class Rollout:
     """The pod that replaces each old one, in a StatefulSet or DaemonSet."""
     surging: dict[PodKey, Pod] = field(default_factory=dict)
     """The old pods that wait for their successors, by the successor."""
+    members: dict[int, Pod] = field(default_factory=dict)
+    """The old pods of a StatefulSet by ordinal, highest first."""
+    unready: set[int] = field(default_factory=set)
+    """Those of the ``members`` that are not available, and await no decision."""
     is_sorted: bool = False
     has_chance: bool = False
     """Whether the controller may also remove the old pods in a better order."""

@@ -73,7 +73,7 @@ def test_a_pending_member_blocks_an_ordered_rollout(cli, policy, warning):
 
 def test_a_stateful_set_can_be_recreated(cli):
     dump = Dump(cli, "StatefulSet", "n1/a").run("n1/a", 3)
-    assert (dump.apply(updateStrategy={"type": "Recreate"}), dump.left) == ("", [])
+    assert (dump.apply(version="1.38", updateStrategy={"type": "Recreate"}), dump.left) == ("", [])
 
 
 @pytest.mark.parametrize("command", [("capacity",), ("explain", "pods")])

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from sharing_affinity.api import KubernetesVersion
 from sharing_affinity.manifests import kinds, limits
 from sharing_affinity.manifests.errors import InputError
 from sharing_affinity.manifests.inventory import Inventory
@@ -17,7 +18,7 @@ from sharing_affinity.manifests.workloads.workload import Plan as Plan
 from sharing_affinity.manifests.workloads.workload import Surroundings, Workload
 
 
-def plans(inventory: Inventory, defaults: PodDefaults) -> list[Plan]:
+def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion) -> list[Plan]:
     """What the controllers would do for the workloads of the files, and for the targets of their autoscalers.
 
     Problems go to the inventory.
@@ -32,7 +33,7 @@ def plans(inventory: Inventory, defaults: PodDefaults) -> list[Plan]:
     if not documents:
         return []
     found, total = [], 0
-    surroundings = Surroundings(inventory, defaults)
+    surroundings = Surroundings(inventory, defaults, version)
     for identity, document in documents.items():
         with inventory.checking(document):
             workload = Workload(document, surroundings, scalers.get(identity, ()))

@@ -18,6 +18,12 @@ from sharing_affinity.api.controllers import (
 )
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.stateful_sets import (
+    MAX_UNAVAILABLE_SINCE,
+    RECREATE_SINCE,
+    as_stored,
+    read_stateful_update,
+)
 from sharing_affinity.manifests import limits, naming
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.workloads.workload import (
@@ -152,18 +158,16 @@ def _has_template(replica_set: JSON, workload: Workload) -> bool:
 
 
 def _stateful_set(workload: Workload) -> Plan:
-    wanted, start = workload.replicas, workload.count("start", workload.spec.obj("ordinals"), 0)
-    ordinals = range(start, start + wanted)
+    wanted = workload.replicas
+    if (spec := _stored_spec(workload)) is None:
+        return Plan(workload.document, wanted, 0, ())
+    update = read_stateful_update(Reader({**spec, "replicas": wanted}, "spec", workload.spec.document))
+    ordinals, rolling = update.ordinals, update.updated
     pods: dict[int, Pod] = {}
     for pod in valid(parse_pod, workload.owned() + workload.adopted()):
         name, _, ordinal = pod.meta.name.rpartition("-")
         if name == workload.name and re.fullmatch("[0-9]{1,10}", ordinal) and not pod.finished:
             pods[int(ordinal)] = pod
-    strategy = workload.spec.obj("updateStrategy")
-    update = strategy.obj("rollingUpdate")
-    rolling = (
-        ordinals[workload.count("partition", update, 0) :] if strategy.text("type") != "OnDelete" else ()
-    )
     replaced = [n for n in sorted(pods, reverse=True) if n in rolling and workload.is_outdated(pods[n])]
     free = (n for n in ordinals if n not in pods and not workload.is_taken(f"{workload.name}-{n}"))
     missing = list(islice(free, limits.PODS + 1))
@@ -176,6 +180,7 @@ def _stateful_set(workload: Workload) -> Plan:
         for turn, n in enumerate(missing + replaced)
         for one in _member(workload, revision, claims, n, turn)
     )
+    status = {"status": {"updateRevision": revision}} if is_new else {}
     scaled, outdated = workload.is_applied or workload.is_rescaled, set(replaced)
     plan = Plan(
         workload.document,
@@ -184,16 +189,45 @@ def _stateful_set(workload: Workload) -> Plan:
         made,
         surplus=[pod for ordinal, pod in pods.items() if ordinal not in ordinals and scaled],
         old=[pods[ordinal] for ordinal in replaced],
-        unavailable=max(read_share(update, "maxUnavailable", 1, wanted, round_up=False), 1),
-        controllers=[{**workload.document.raw, "status": {"updateRevision": revision}}] if is_new else (),
+        unavailable=update.max_unavailable(workload.surroundings.version) or 1,
+        controllers=[{**workload.document.raw, "spec": spec, **status}],
         current=[pod for ordinal, pod in pods.items() if ordinal in ordinals and ordinal not in outdated],
         replaces=bool(replaced),
         in_place=True,
-        ordered=workload.spec.text("podManagementPolicy") != "Parallel",
+        stateful=update,
     )
-    if strategy.text("type") == "Recreate":
+    if update.strategy == "Recreate":
         return replace(plan, surplus=plan.surplus + plan.old, old=[])
     return plan
+
+
+def _stored_spec(workload: Workload) -> JSON | None:
+    """The spec of a StatefulSet as the API server stores it, or None if that refuses the strategy.
+
+    The object that it has stored before shows its feature gates. Without one, the gates have their defaults.
+    """
+    if not workload.is_applied:
+        return dict(workload.spec.data)
+    version, given = workload.surroundings.version, read_stateful_update(workload.spec)
+    before = workload.stored_view.stateful if workload.stored_view else None
+    if (
+        given.strategy == "Recreate"
+        and version < RECREATE_SINCE
+        and not (before and before.strategy == "Recreate")
+    ):
+        problem = (
+            f"by default, Kubernetes before {RECREATE_SINCE} refuses Recreate, so no pod is made or replaced"
+        )
+        workload.note("spec.updateStrategy.type", problem)
+        return None
+    has_gate = before.max_unavailable(version) is not None if before else version >= MAX_UNAVAILABLE_SINCE
+    if given.unavailable is not None and not has_gate:
+        workload.note(
+            "spec.updateStrategy.rollingUpdate.maxUnavailable",
+            "has no effect, so pods are replaced one at a time; the field needs the feature gate "
+            f"MaxUnavailableStatefulSet, which is on by default from Kubernetes {MAX_UNAVAILABLE_SINCE}",
+        )
+    return as_stored(workload.spec, has_gate=has_gate)
 
 
 def _volume_claim(template: Reader) -> JSON:

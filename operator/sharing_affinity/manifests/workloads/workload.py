@@ -9,10 +9,11 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from sharing_affinity.api import BadObject, Node, Pod, parse_node, parse_pod
-from sharing_affinity.api.controllers import parse_controller
+from sharing_affinity.api import BadObject, KubernetesVersion, Node, Pod, parse_node, parse_pod
+from sharing_affinity.api.controllers import Controller, parse_controller
 from sharing_affinity.api.reader import Reader, format_time
 from sharing_affinity.api.selectors import read_label_selector
+from sharing_affinity.api.stateful_sets import StatefulUpdate
 from sharing_affinity.manifests import kinds, naming
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.inventory import Identity, Inventory, identity_of
@@ -50,8 +51,8 @@ class Plan:
     """Whether this is a rollout, with any strategy."""
     in_place: bool = False
     """Whether the last of the new pods are the successors of the ``old`` ones, in the same order."""
-    ordered: bool = False
-    """Whether old pods go only while all pods are available."""
+    stateful: StatefulUpdate | None = None
+    """The rules by which the old pods of a StatefulSet go."""
     costs: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """The deletion costs of the pods that have one."""
     revisions: Mapping[str, str] = field(default_factory=dict)
@@ -79,8 +80,8 @@ def controller_of(raw: JSON) -> Owner | None:
 class Surroundings:
     """The objects that controllers look at. Owners count by name, because a manifest has no UID."""
 
-    def __init__(self, inventory: Inventory, defaults: PodDefaults) -> None:
-        self.inventory, self.defaults = inventory, defaults
+    def __init__(self, inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion) -> None:
+        self.inventory, self.defaults, self.version = inventory, defaults, version
         self.now = inventory.later()
         self.owned: dict[Identity, list[JSON]] = defaultdict(list)
         self.orphans: dict[str, list[JSON]] = defaultdict(list)
@@ -207,10 +208,15 @@ class Workload:
         return bool(self.stored and (self.stored.get("spec") or {}).get("template") != self.template.data)
 
     @cached_property
+    def stored_view(self) -> Controller | None:
+        """The workload before the manifest is applied."""
+        return next(valid(parse_controller, [self.stored] if self.stored else []), None)
+
+    @cached_property
     def _stored_revision(self) -> tuple[str, str]:
         """The label of the pods that a StatefulSet or DaemonSet has already replaced."""
-        stored = [self.stored] if self.stored and self.kind in ("StatefulSet", "DaemonSet") else []
-        return next((one.revision for one in valid(parse_controller, stored) if one.revision), ("", ""))
+        view = self.stored_view if self.kind in ("StatefulSet", "DaemonSet") else None
+        return (view and view.revision) or ("", "")
 
     def is_outdated(self, pod: Pod) -> bool:
         """Whether a pod is of an earlier template. Without the stored workload, only its claims show this."""
