@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.jobs import Retries, read_retries, replaces_pods
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.pods import Pod, forbids_moves, parse_pod
@@ -42,7 +43,7 @@ class Controller:
     parent: Ref | None
     """The workload of which a ReplicaSet or ReplicationController is one revision."""
     replicas: int
-    """The pods that it wants. For a Job or DaemonSet, only whether it would replace an evicted one."""
+    """The pods that it wants. For a Job or DaemonSet, only whether it still makes pods."""
     template: Pod
     digest: str
     """Equal for a Deployment and its current ReplicaSet."""
@@ -63,6 +64,8 @@ class Controller:
     parallel: bool = False
     """Whether a StatefulSet makes pods without waiting for lower ordinals."""
     stateful: StatefulUpdate | None = None
+    retries: Retries | None = None
+    """Of a Job. Ask it before the eviction of a pod is suggested."""
 
     def max_unavailable(self, version: KubernetesVersion) -> int | None:
         """Return a StatefulSet's limit, or None if the field has no effect and pods go one at a time."""
@@ -88,7 +91,8 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     meta, metadata, spec = read_meta(root), root.obj("metadata"), root.obj("spec")
     owners = metadata.each("ownerReferences") if kind in ("ReplicaSet", "ReplicationController") else ()
     parents = (Ref(o.text("kind"), meta.namespace, o.text("name")) for o in owners if o.flag("controller"))
-    replicas = _retries(root) if kind == "Job" else spec.integer("replicas", 1)
+    retries = read_retries(root) if kind == "Job" else None
+    replicas = int(replaces_pods(root)) if retries else spec.integer("replicas", 1)
     strategy, generation = spec.obj("strategy"), metadata.integer("generation")
     rolls = kind == "Deployment" and strategy.text("type") != "Recreate" and not spec.flag("paused")
     update = spec.obj("updateStrategy")
@@ -111,6 +115,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         changed=generation > 1,
         parallel=stateful is not None and stateful.parallel,
         stateful=stateful,
+        retries=retries,
     )
 
 
@@ -142,13 +147,6 @@ def _pod(template: Reader, meta: ObjectMeta) -> Pod:
         return replace(parse_pod(raw), stays=stays, replica=read_replica(Reader.document_of(raw, "Pod")))
     except BadObject as error:
         raise template.fail(error.path, error.problem) from None
-
-
-def _retries(job: Reader) -> int:
-    """An eviction counts as a failure of a Job's pod."""
-    spec, failed = job.obj("spec"), job.obj("status").integer("failed")
-    left = spec.integer("backoffLimitPerIndex", spec.integer("backoffLimit", 6) - failed)
-    return int(left > 0 and not spec.flag("suspend"))
 
 
 def _revision(kind: str, root: Reader) -> tuple[str, str] | None:

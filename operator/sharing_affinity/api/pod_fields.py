@@ -13,7 +13,7 @@ from typing import Final
 from sharing_affinity.api import names
 from sharing_affinity.api.pods import MAY_MOVE
 from sharing_affinity.api.reader import Fields
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.replicas import DELETION_COST, INDEX_FAILURES
 from sharing_affinity.api.storage import SOURCES
 
 
@@ -35,7 +35,7 @@ POD_FIELDS: Final[Fields] = {
     "metadata": {
         **_whole("name", "namespace", "uid", "resourceVersion", "generation"),
         **_whole("creationTimestamp", "deletionTimestamp", "labels"),
-        "annotations": _whole(*MAY_MOVE, names.DELETE_BY_DEVICE_ANNOTATION, DELETION_COST),
+        "annotations": _whole(*MAY_MOVE, names.DELETE_BY_DEVICE_ANNOTATION, DELETION_COST, INDEX_FAILURES),
         "ownerReferences": _whole("apiVersion", "kind", "name", "uid", "controller"),
     },
     "spec": {

@@ -24,10 +24,13 @@ class Replica(NamedTuple):
     by_device: bool = False
     """Whether the pod asks for the deletion cost of its device."""
     cost: int | None = None
+    index_failures: int = 0
+    """How many pods of the same index of a Job have failed before."""
 
 
 NO_REPLICA: Final = Replica()
 DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
+INDEX_FAILURES: Final = "batch.kubernetes.io/job-index-failure-count"
 _LISTS: Final = ("initContainers", "containers")
 _CONTAINER: Final[Fields] = dict.fromkeys(("name", "image", "resources"))
 
@@ -41,7 +44,8 @@ def read_replica(pod: Reader, containers: tuple[Container, ...] | None = None) -
         metadata.integer("generation") == 1 + metadata.has("deletionTimestamp"),  # a deletion counts too
         _ready_since(pod.obj("status")),
         annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
-        _cost(str(annotations[DELETION_COST])) if DELETION_COST in annotations else None,
+        annotated_number(annotations[DELETION_COST]) if DELETION_COST in annotations else None,
+        annotated_number(annotations[INDEX_FAILURES]) if INDEX_FAILURES in annotations else 0,
     )
 
 
@@ -52,8 +56,9 @@ def _ready_since(status: Reader) -> str:
     return ""
 
 
-def _cost(text: str) -> int:
-    return int(text) if re.fullmatch(r"-?[0-9]{1,10}", text) else 0
+def annotated_number(value: object) -> int:
+    """Read the value of an annotation as controllers do: anything but a number is 0."""
+    return int(text) if re.fullmatch(r"-?[0-9]{1,10}", text := str(value)) else 0
 
 
 def _containers(spec: Reader) -> tuple[Container, ...]:

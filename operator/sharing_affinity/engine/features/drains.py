@@ -3,6 +3,7 @@
 The device is cordoned, its pods are removed, and their replacements get real decisions. A drain counts if the
 replacements join other devices with the same lock, and no pod is preempted. Its effects stay while the next
 device is tried, so the suggestions hold together. A device that takes replacements is not drained itself.
+No Job may fail by all the drains together.
 
 With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether or not a pod waits.
 
@@ -11,14 +12,19 @@ Everything is taken back at the end. The work is bounded, but not sliced, so it 
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Hashable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref, controller_of
 from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.api.jobs import Evicted
 from sharing_affinity.engine import relocation as planned
 from sharing_affinity.engine.evaluations import Evaluations, at_once, until_ready
 from sharing_affinity.engine.features.preemption.plans import Plans
@@ -28,6 +34,7 @@ from sharing_affinity.engine.placement.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
 from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
@@ -61,6 +68,47 @@ class Drains:
     complete: bool
 
 
+class _JobLosses:
+    """The evictions of Jobs' pods in the suggested drains.
+
+    A Job waits before it replaces a pod, so the replacement can get another device than in the play. Hence
+    each later drain of a device that it could join counts as a further eviction.
+    """
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._ending = Counter(controller_of(state.pods[key]) for key in state.terminating)
+        self._pods: dict[Ref, dict[PodKey, Evicted]] = {}
+        self._locks: dict[PodKey, set[Hashable]] = {}
+
+    def can_take(self, device: DeviceUse, movers: Iterable[planned.Mover]) -> bool:
+        """Whether all Jobs survive a further drain."""
+        for job, pods in self._after(device, movers).items():
+            view, _ = self._state.workload_objects.controller(job, -inf)
+            if view is None or view.retries is None or view.retries.risk(pods.values(), self._ending[job]):
+                return False
+        return True
+
+    def add(self, device: DeviceUse, moves: Sequence[planned.Move]) -> None:
+        self._pods = self._after(device, (move.mover for move in moves))
+        for move in moves:
+            devices = (held for held, _ in move.holds)
+            self._locks[move.mover.pod.key] = {(d[0], self._state.ledger.occupancy(d).keys) for d in devices}
+
+    def _after(self, device: DeviceUse, movers: Iterable[planned.Mover]) -> dict[Ref, dict[PodKey, Evicted]]:
+        lock = device.id[0], device.occupancy.keys
+        jobs = {
+            job: {
+                key: one._replace(times=one.times + (lock in self._locks[key])) for key, one in pods.items()
+            }
+            for job, pods in self._pods.items()
+        }
+        for pod, _ in movers:
+            if (job := controller_of(pod)) is not None and job.kind == "Job":
+                jobs.setdefault(job, {}).setdefault(pod.key, Evicted(pod.replica.index_failures))
+        return jobs
+
+
 class DrainSearch:
     def __init__(self, plans: Plans, evaluations: Evaluations, now: float, *, repacking: bool) -> None:
         self._state, self._placer, self._evaluations, self._now = (
@@ -71,6 +119,7 @@ class DrainSearch:
         )
         self._repacker = Repacker(plans, self._placer, now) if repacking else None
         self._emptied: set[DeviceId] = set()
+        self._jobs = _JobLosses(plans.state)
 
     def run(self) -> Drains:
         state, tried, decisions = self._state, 0, 0
@@ -81,12 +130,15 @@ class DrainSearch:
             for lock, device in sorted(candidates, key=lambda c: (len(c[1].occupancy.holds), c[1].id)):
                 if device.id in targets or not (movers := self._movers(lock, device)):
                     continue
+                if not self._jobs.can_take(device, movers):
+                    continue
                 if len(found) >= DRAINS or tried >= DEVICES or decisions >= DECISIONS:
                     return Drains(tuple(found), complete=False)
                 tried, decisions = tried + 1, decisions + len(movers)
                 if moves := at_once(until_ready(partial(self._try, device, movers, played), self._evaluate)):
                     found.append(Drain(device, tuple(Move(m.mover.pod.key, m.node) for m in moves)))
                     self._emptied.add(device.id)
+                    self._jobs.add(device, moves)
                     targets.update(held for move in moves for held, _ in move.holds)
         return Drains(tuple(found), complete=True)
 

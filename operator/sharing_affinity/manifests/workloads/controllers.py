@@ -17,6 +17,7 @@ from sharing_affinity.api.controllers import (
     template_digest,
 )
 from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.jobs import has_ended
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.stateful_sets import (
     MAX_UNAVAILABLE_SINCE,
@@ -38,7 +39,6 @@ from sharing_affinity.nodes import fit
 _COMPLETION_INDEX: Final = "batch.kubernetes.io/job-completion-index"
 _DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
 _JOB_CONTROLLER: Final = "kubernetes.io/job-controller"
-_JOB_ENDS: Final = ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
 _DAEMON_TOLERATIONS: Final = (
     ("not-ready", "NoExecute"),
     ("unreachable", "NoExecute"),
@@ -330,7 +330,7 @@ def _job(workload: Workload) -> Plan:
         wanted = min(wanted, max(workload.count("completions") - succeeded, 0))
     elif succeeded:
         wanted = min(wanted, len(pods))
-    ended = any(c.text("type") in _JOB_ENDS and c.text("status") == "True" for c in status.each("conditions"))
+    ended = has_ended(workload.root)
     if spec.text("managedBy") not in ("", _JOB_CONTROLLER):
         workload.surroundings.inventory.notes.add(
             workload.document, "spec.managedBy", "its pods are left out"

@@ -23,7 +23,7 @@ from sharing_affinity.api.decoding import _leniently, decode
 from sharing_affinity.api.pod_fields import POD_FIELDS
 from sharing_affinity.api.reader import Fields, Reader, _pick
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.replicas import DELETION_COST, INDEX_FAILURES
 from sharing_affinity.runtime.kube.decoders import decoders
 from sharing_affinity.runtime.kube.kinds import FEEDS, PODS
 from sharing_affinity.runtime.kube.reflector import Known
@@ -65,6 +65,7 @@ def with_everything(pod: JSON) -> JSON:
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
         names.DELETE_BY_DEVICE_ANNOTATION: "true",
         DELETION_COST: "-7",
+        INDEX_FAILURES: "2",
     }
     pod["spec"] |= {
         **{field: [copy.deepcopy(container)] for field in ("initContainers", "ephemeralContainers")},
