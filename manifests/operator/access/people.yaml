@@ -175,6 +175,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list]
+  # Whether an eviction can fail a Job.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get]
   # Whether an operator leads, which the replacements need.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterrolebindings]

@@ -14,7 +14,7 @@ import pytest
 from harness import apps
 from harness.health import doctor
 from harness.nic import allocate
-from harness.operator import FINALIZER, MERGE, SUBNET, Site, answer, command, eventually
+from harness.operator import FINALIZER, MERGE, RBAC, SUBNET, Site, answer, command, eventually
 
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
@@ -29,7 +29,10 @@ CORDON = {"key": "sharingaffinity.dev/cordoned", "effect": "NoSchedule"}
 
 @pytest.fixture(scope="module")
 def control_plane():
-    controllers = (*FEW_CONTROLLERS, "replicaset-controller", "daemonset-controller", "disruption-controller")
+    controllers = (
+        *FEW_CONTROLLERS,
+        *(f"{one}-controller" for one in ("replicaset", "daemonset", "disruption", "job")),
+    )
     cluster = local.up(Options(f"pytest-drain-{os.getpid()}", nodes=0, controllers=controllers))
     yield cluster
     cluster.down()
@@ -300,6 +303,22 @@ def test_pods_that_lose_something_need_flags_and_daemons_move(rack):
     assert done.returncode == 0, done.stderr
     assert f"{daemon} needs another device on its node" in done.stderr
     eventually("the replacements", lambda: rack.in_use() == ["eth2", "eth2"])
+
+
+def test_a_drain_warns_of_the_jobs_that_it_can_fail(rack):
+    for name, limit in (("frail", 1), ("tough", 2)):
+        spec = {"parallelism": 2, "backoffLimit": limit}
+        rack.add(apps.template(name, rack.claim_spec()), apps.workload("Job", name, name, **spec))
+    eventually("the pods", lambda: len(rack.bound("frail") + rack.bound("tough")) == 4)
+    done = rack.drain("--dry-run")
+    risk = f"evicting 2 pod(s) can fail Job {rack.namespace}/frail: its backoffLimit allows 1 more"
+    assert (done.returncode, risk in done.stderr, "Job" in done.stderr.replace(risk, "")) == (0, True, False)
+
+    rules = rack.cluster.request("GET", f"{RBAC}/clusterroles/sharing-affinity-drain")["rules"]
+    blind = rack.caller("blind", rules=[rule for rule in rules if rule.get("resources") != ["jobs"]])
+    done = rack.drain("--dry-run", caller=blind)
+    assert (done.returncode, done.stderr.count("it cannot be read")) == (0, 2)
+    rack.cluster.kubectl("delete", "-n", rack.namespace, "jobs", "--all", "--wait=false")
 
 
 @pytest.mark.parametrize("way", ["by name", "tolerates the cordon"])

@@ -11,6 +11,7 @@ from sharing_affinity.api import Claim, marks, names
 from sharing_affinity.api.claims import parse_claim, parse_held_claim
 from sharing_affinity.api.cordons import CORDON, DeviceName
 from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.replicas import INDEX_FAILURES, annotated_number
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
@@ -28,6 +29,7 @@ class User:
     controller: str
     has_empty_dir: bool
     terminating: bool
+    index_failures: int = 0
 
     def __str__(self) -> str:
         return f"pod {self.namespace}/{self.name}"
@@ -138,4 +140,5 @@ def _user(pod: Raw) -> User:
         controller=next(controllers, ""),
         has_empty_dir=any("emptyDir" in volume for volume in pod["spec"].get("volumes") or ()),
         terminating="deletionTimestamp" in meta,
+        index_failures=annotated_number((meta.get("annotations") or {}).get(INDEX_FAILURES)),
     )

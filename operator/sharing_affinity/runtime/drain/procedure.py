@@ -19,7 +19,7 @@ from sharing_affinity.api.cordons import DeviceName
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.taints import TaintRule
 from sharing_affinity.command_errors import FINDINGS, CommandError
-from sharing_affinity.runtime.drain import holders, obstacles, rights
+from sharing_affinity.runtime.drain import holders, jobs, obstacles, rights
 from sharing_affinity.runtime.drain.cordons import Rules, announce
 from sharing_affinity.runtime.drain.evictor import Evictor
 from sharing_affinity.runtime.drain.holders import Holder, User
@@ -104,7 +104,7 @@ class _Drain:
 
     async def rehearse(self) -> None:
         """Show the evictions. The server judges each one alone, so a budget may still refuse their sum."""
-        for user in self._first_survey().victims:
+        for user in (await self._first_survey()).victims:
             if self._options.dry_run == "server":
                 await self._evictor.evict(user, dry_run=True)
             else:
@@ -113,7 +113,7 @@ class _Drain:
             raise self._unfinished("cannot be drained now", problems)
 
     async def empty(self, cordon: TaintRule) -> None:
-        self._first_survey()
+        await self._first_survey()
         try:
             async with asyncio.timeout(self._options.timeout):
                 await self._until_empty(cordon)
@@ -122,7 +122,7 @@ class _Drain:
             left = [*survey.obstacles, *survey.awaited] or ["the cordon has not settled yet; see --settle"]
             raise self._unfinished(f"is not drained after {self._options.timeout:g}s", left) from None
 
-    def _first_survey(self) -> _Survey:
+    async def _first_survey(self) -> _Survey:
         """As kubectl does, evict nothing if it is known that the device would not become empty."""
         survey = self._survey()
         if survey.obstacles:
@@ -130,6 +130,8 @@ class _Drain:
         for user in survey.victims:
             if user.controller.startswith("DaemonSet "):
                 print(f"warning: the replacement of {user} needs another device on its node", file=sys.stderr)
+        for line in await jobs.warnings(self._client, survey.victims):
+            print(f"warning: {line}", file=sys.stderr)
         return survey
 
     async def _until_empty(self, cordon: TaintRule) -> None:
