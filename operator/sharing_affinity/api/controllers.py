@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
@@ -25,6 +25,9 @@ VERSIONS: Final = {
 }
 TEMPLATE_HASH: Final = "pod-template-hash"
 REVISION_HASH: Final = "controller-revision-hash"
+DAEMON_GENERATION: Final = "deprecated.daemonset.template.generation"
+"""An annotation of a DaemonSet. Its new pods get the value in the label `GENERATION_LABEL`."""
+GENERATION_LABEL: Final = "pod-template-generation"
 
 
 class Ref(NamedTuple):
@@ -48,7 +51,7 @@ class Controller:
     digest: str
     """Equal for a Deployment and its current ReplicaSet."""
     revision: tuple[str, str] | None
-    """A label that only pods of the present template have."""
+    """A label that only pods of the present template have. To tell old pods, use `revision_among`."""
     observed: bool
     """Whether kube-controller-manager has seen this spec."""
     min_ready: int
@@ -66,10 +69,43 @@ class Controller:
     stateful: StatefulUpdate | None = None
     retries: Retries | None = None
     """Of a Job. Ask it before the eviction of a pod is suggested."""
+    updated: int = 0
+    """The nodes on which a DaemonSet counts a pod of the present template."""
 
     def max_unavailable(self, version: KubernetesVersion) -> int | None:
         """Return a StatefulSet's limit, or None if the field has no effect and pods go one at a time."""
         return self.stateful.max_unavailable(version) if self.stateful else None
+
+    def revision_among(self, pods: Iterable[Pod]) -> tuple[str, str] | None:
+        """Return a label that exactly those of its pods have that are of the present template.
+
+        After a rollback, a DaemonSet keeps the pods of an earlier generation, because their hash is equal.
+        It does not publish that hash. A pod of the present generation shows it, or else the status does.
+        """
+        if self.kind != "DaemonSet" or self.revision is None:
+            return self.revision
+        by_hash: dict[str, list[Pod]] = {}
+        for pod in sorted(pods, key=lambda pod: pod.meta.created):
+            if value := pod.labels.get(REVISION_HASH):
+                if self.revision in pod.labels.items():
+                    return REVISION_HASH, value
+                by_hash.setdefault(value, []).append(pod)
+        signs = {value: self._signs(of) for value, of in by_hash.items() if self.observed and self.updated}
+        best = max(signs, key=signs.__getitem__, default="")
+        return (REVISION_HASH, best) if best and any(signs[best]) else self.revision
+
+    def _signs(self, pods: list[Pod]) -> tuple[bool, bool]:
+        """Whether the pods of one hash are as many as the updated ones, and have the template's images."""
+        pod, template = pods[0], self.template
+        if not claim_sources(template) <= claim_sources(pod):
+            return False, False
+        images = {one.image for one in pod.replica.containers}
+        return len(pods) == self.updated, all(one.image in images for one in template.replica.containers)
+
+
+def claim_sources(pod: Pod) -> set[tuple[str, str]]:
+    """The entries of ``resourceClaims``, each with the template or claim that it names."""
+    return {(entry.name, entry.template or entry.claim) for entry in pod.claims}
 
 
 def controller_of(pod: Pod) -> Ref | None:
@@ -116,6 +152,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         parallel=stateful is not None and stateful.parallel,
         stateful=stateful,
         retries=retries,
+        updated=root.obj("status").integer("updatedNumberScheduled"),
     )
 
 
@@ -154,8 +191,7 @@ def _revision(kind: str, root: Reader) -> tuple[str, str] | None:
     if kind == "StatefulSet":
         label, value = REVISION_HASH, root.obj("status").text("updateRevision")
     elif kind == "DaemonSet":
-        label = "pod-template-generation"
-        value = metadata.obj("annotations").text("deprecated.daemonset.template.generation")
+        label, value = GENERATION_LABEL, metadata.obj("annotations").text(DAEMON_GENERATION)
     elif kind == "Job":
         label, value = "batch.kubernetes.io/controller-uid", metadata.text("uid")
     else:

@@ -1,4 +1,4 @@
-"""`simulate` plays the controller of StatefulSets as the chosen version of Kubernetes has it."""
+"""`simulate` plays StatefulSets by the version of Kubernetes, and DaemonSets after a rollback."""
 
 import pytest
 from harness import objects as o
@@ -78,3 +78,37 @@ def test_recreate_works_on_a_server_that_has_stored_it(cli):
     dump = Dump(cli, "StatefulSet", "n1/a").run("n1/a", 2)
     dump.objects.append(stored({"type": "Recreate"}))
     assert (dump.apply(updateStrategy={"type": "Recreate"}), dump.left, dump.errors) == ("", [], "")
+
+
+def rolled_back(cli, updated, *revisions):
+    """A DaemonSet in generation 3, with subnet A. Pods are given as hash and generation."""
+    dump = Dump(cli, "DaemonSet", *(f"n{n}/a" for n in range(len(revisions))), slots=2)
+    for number, (revision, generation) in enumerate(revisions):
+        dump.run(f"n{number}/a", revision=revision)
+        dump.objects[-2]["metadata"]["labels"]["pod-template-generation"] = str(generation)
+    metadata = o.meta("w", "default", "w", annotations={"deprecated.daemonset.template.generation": "3"})
+    status = {"updatedNumberScheduled": updated}
+    dump.objects.append({**workload("DaemonSet", "w", "a"), "metadata": metadata, "status": status})
+    return dump
+
+
+@pytest.mark.parametrize(
+    ("updated", "revisions", "left"),
+    [
+        (2, [("old", 1), ("old", 3)], [0, 1]),
+        (2, [("old", 1), ("old", 1)], [0, 1]),
+        (1, [("new", 2), ("old", 1)], [1]),
+        (2, [("other", 2), ("old", 1), ("old", 1)], [1, 2]),
+        (1, [("old", 1), ("other", 3)], [1]),
+        (0, [("old", 1), ("old", 1)], []),
+    ],
+)
+def test_after_a_rollback_a_daemon_set_keeps_the_pods_with_its_hash(cli, updated, revisions, left):
+    dump = rolled_back(cli, updated, *revisions)
+    assert (dump.apply("a"), dump.left) == ("", left)
+
+
+def test_a_changed_daemon_set_of_a_dump_is_told_a_remedy(cli):
+    dump = rolled_back(cli, 1, ("old", 3))
+    manifest = workload("DaemonSet", "w", "b", updateStrategy=update(maxSurge=1, maxUnavailable=0))
+    assert "set maxSurge to 0" in cli.run("simulate", "-o", "json", "-f", dump.file(manifest))[1]

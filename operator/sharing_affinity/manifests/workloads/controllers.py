@@ -10,8 +10,10 @@ from typing import Final
 
 from sharing_affinity.api import Pod, parse_pod, parse_volume_claim
 from sharing_affinity.api.controllers import (
+    DAEMON_GENERATION,
     REVISION_HASH,
     TEMPLATE_HASH,
+    parse_controller,
     read_share,
     rolling_bounds,
     template_digest,
@@ -288,6 +290,7 @@ def _daemon_set(workload: Workload) -> Plan:
     # A rollout that surges has a second pod on some nodes. The simulation makes it again.
     outdated = {node: pods[node] for node in replaced}
     surplus += [pod for pod in active if outdated.get(_node_of_daemon(pod), pod) is not pod]
+    labels, raw = _daemon_revision(workload, active)
 
     def pod_on(node: str) -> Document:
         affinity = workload.pod_spec.get("affinity") or {}
@@ -295,7 +298,7 @@ def _daemon_set(workload: Workload) -> Plan:
         pinned = {**(affinity.get("nodeAffinity") or {}), _REQUIRED: {"nodeSelectorTerms": terms}}
         spec = {"tolerations": tolerations, "affinity": {**affinity, "nodeAffinity": pinned}}
         name = workload.generated_name(f"{workload.name}-", node)
-        return workload.pod(name, {REVISION_HASH: workload.revision}, spec)
+        return workload.pod(name, labels, spec)
 
     update = strategy.obj("rollingUpdate")
     surge = read_share(update, "maxSurge", 0, len(wanted), round_up=True)
@@ -310,10 +313,25 @@ def _daemon_set(workload: Workload) -> Plan:
         unavailable=0
         if surge
         else max(read_share(update, "maxUnavailable", 1, len(wanted), round_up=True), 1),
+        controllers=[raw],
         current=[pods[node] for node in sorted(set(wanted).difference(replaced)) if node in pods],
         replaces=bool(replaced),
         in_place=True,
     )
+
+
+def _daemon_revision(workload: Workload, pods: list[Pod]) -> tuple[dict[str, str], JSON]:
+    """The labels of a DaemonSet's new pods, and the DaemonSet with their generation."""
+    raw, labels = workload.document.raw, {REVISION_HASH: workload.revision}
+    if workload.is_revised:
+        annotations = {
+            **workload.root.obj("metadata").obj("annotations").data,
+            DAEMON_GENERATION: workload.revision,
+        }
+        raw = {**raw, "metadata": {**raw["metadata"], "annotations": annotations}, "status": {}}
+    for view in valid(parse_controller, [raw]):
+        labels.update(filter(None, (view.revision, view.revision_among(pods))))
+    return labels, raw
 
 
 def _node_of_daemon(pod: Pod) -> str:

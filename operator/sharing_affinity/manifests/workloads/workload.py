@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from sharing_affinity.api import BadObject, KubernetesVersion, Node, Pod, parse_node, parse_pod
-from sharing_affinity.api.controllers import Controller, parse_controller
+from sharing_affinity.api.controllers import Controller, claim_sources, parse_controller
 from sharing_affinity.api.reader import Reader, format_time
 from sharing_affinity.api.selectors import read_label_selector
 from sharing_affinity.api.stateful_sets import StatefulUpdate
@@ -216,7 +216,7 @@ class Workload:
     def _stored_revision(self) -> tuple[str, str]:
         """The label of the pods that a StatefulSet or DaemonSet has already replaced."""
         view = self.stored_view if self.kind in ("StatefulSet", "DaemonSet") else None
-        return (view and view.revision) or ("", "")
+        return (view and view.revision_among(valid(parse_pod, self.owned()))) or ("", "")
 
     def is_outdated(self, pod: Pod) -> bool:
         """Whether a pod is of an earlier template. Without the stored workload, only its claims show this."""
@@ -229,7 +229,7 @@ class Workload:
         converted = asked.keys() - self.admitted.requests.keys()
         # A pod from before the conversion has the resources themselves.
         is_earlier = converted and all(pod.requests.get(name) == asked[name] for name in converted)
-        return not _claims(self.sample if is_earlier else self.admitted) <= _claims(pod)
+        return not claim_sources(self.sample if is_earlier else self.admitted) <= claim_sources(pod)
 
     def count(self, key: str, part: Reader | None = None, default: int = 1) -> int:
         part = part or self.spec
@@ -296,7 +296,3 @@ class Workload:
     def part(self, path: str, raw: JSON) -> Document:
         """An object that is made from a part of the workload, and has the lines of that part."""
         return Document(raw, self.document.origin, f"{self.document.path}.{path}".lstrip("."))
-
-
-def _claims(pod: Pod) -> set[tuple[str, str]]:
-    return {(entry.name, entry.template or entry.claim) for entry in pod.claims}
