@@ -1,10 +1,13 @@
 """Kubelets whose pods take time to start and to end. Some pods never become ready, and some hang."""
 
 import asyncio
+import time
 
-from harness.real_controllers.manifests import ENDS, STARTS
-from harness.real_controllers.record import image_of, uid_of
+from e2e.api import STRATEGIC_PATCH
+from harness.real_controllers.manifests import ENDS, EXITS, STARTS
+from harness.real_controllers.record import has_finished, image_of, name_of, namespace_of, uid_of
 from harness.real_controllers.steps import BROKEN
+from harness.week.feed import insist
 from harness.week.kubelets import Kubelets
 
 
@@ -38,6 +41,14 @@ class SlowKubelets(Kubelets):
     async def finish(self, pod):
         await self._report(pod, "Succeeded")
 
+    async def exit(self, pod, code, ago):
+        """Report that the container of a pod has failed some seconds ago."""
+        finished = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - ago))
+        state = {"terminated": {"exitCode": code, "finishedAt": finished}}
+        status = {"phase": "Failed", "containerStatuses": [{"name": "main", "state": state}]}
+        path = f"/api/v1/namespaces/{namespace_of(pod)}/pods/{name_of(pod)}/status"
+        await insist(self._client, "PATCH", path, {"status": status}, content_type=STRATEGIC_PATCH)
+
     async def _run(self, pod, node):
         await asyncio.sleep(_seconds(pod, STARTS))
         while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
@@ -49,12 +60,15 @@ class SlowKubelets(Kubelets):
         return image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
 
     async def _end(self, pod, node):
-        if pod["status"]["phase"] != "Succeeded":
+        if not has_finished(pod):
             await asyncio.sleep(self._slow.get(uid_of(pod)) or _seconds(pod, ENDS))
             if hanging := self._hanging.get(uid_of(pod)):
                 await hanging.wait()
             await self._there(node)
-            await self.finish(pod)
+            if exits := pod["metadata"].get("annotations", {}).get(EXITS):
+                await self.exit(pod, *map(int, exits.split()))
+            else:
+                await self.finish(pod)
         await super()._end(pod, node)
 
 

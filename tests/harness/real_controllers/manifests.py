@@ -5,6 +5,8 @@ from harness.real_controllers.steps import BY_DEVICE
 
 HISTORY = "example.com/history"
 STARTS, ENDS = "example.com/starts", "example.com/ends"
+EXITS = "example.com/exits"
+"""The exit code of a pod that is deleted, and the seconds by which its end is dated back."""
 GPU = "gpu"
 SIZE = {"Deployment": "replicas", "StatefulSet": "replicas", "Job": "parallelism"}
 """The field that scales each kind."""
