@@ -351,6 +351,12 @@ rules:
   - get
   - list
 - apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+- apiGroups:
   - rbac.authorization.k8s.io
   resourceNames:
   - sharing-affinity-operator
