@@ -11,6 +11,7 @@ from sharing_affinity.api.reader import Reader, once
 
 OPTIONAL_NODE_OPERATIONS: Final = "DRAOptionalNodeOperations"
 """The feature that devices with skipNodeOperations need."""
+_ML_DSA_KEYS: Final = ("MLDSA44", "MLDSA65", "MLDSA87")
 
 read_declared: Final = once(
     lambda status: frozenset(status.texts("declaredFeatures")), only={"declaredFeatures": None}
@@ -41,3 +42,16 @@ def read_needed(spec: Reader) -> frozenset[str]:
     if any(context.obj("seccompProfile").text("type") == "OCI" for context in contexts):
         needed.add("SecurityProfileOCI")
     return frozenset(needed)
+
+
+def with_volumes(needed: frozenset[str], spec: Reader) -> frozenset[str]:
+    """Add the features for the volumes of a pod, in which replicas may differ."""
+    for volume in spec.items("volumes"):
+        # Nearly every pod has a projected volume, and a Reader for each source would slow down pod events.
+        try:
+            for source in volume["projected"]["sources"] if "projected" in volume else ():
+                if "podCertificate" in source and source["podCertificate"]["keyType"] in _ML_DSA_KEYS:
+                    return needed | {"PodCertificateMLDSA"}
+        except (KeyError, TypeError):
+            continue
+    return needed

@@ -47,7 +47,10 @@ POD_FIELDS: Final[Fields] = {
         **dict.fromkeys(("containers", "initContainers", "ephemeralContainers"), _CONTAINER),
         "securityContext": _SECURITY,
         "tolerations": _whole("key", "operator", "value", "effect"),
-        "volumes": _whole("name", "persistentVolumeClaim", *sorted(SOURCES)),
+        "volumes": {
+            **_whole("name", "persistentVolumeClaim", *sorted(SOURCES)),
+            "projected": {"sources": {"podCertificate": _whole("keyType")}},
+        },
     },
     "status": {
         **_whole("phase", "nominatedNodeName", "startTime", "resourceClaimStatuses"),

@@ -29,7 +29,7 @@ from sharing_affinity.api.frozen import constructor
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.marks import GAVE_WAY
 from sharing_affinity.api.meta import ObjectMeta, read_labels, read_meta
-from sharing_affinity.api.node_features import read_needed
+from sharing_affinity.api.node_features import read_needed, with_volumes
 from sharing_affinity.api.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.plans import StoredPlan, read_plan
 from sharing_affinity.api.reader import Fields, Reader, once, parse_time, shared
@@ -114,7 +114,7 @@ class Pod:
     preferences: Preferences = NO_PREFERENCES
     storage: PodStorage = NO_STORAGE
     features: frozenset[str] = frozenset()
-    """The features that the node has to declare."""
+    """The features that the node has to declare. For a bound pod without claims, not those of its volumes."""
     scored_requests: tuple[int, int] = (100, 200 << 20)
     """CPU and memory for scores, where a container without a request counts as 100m and 200 MiB."""
     owner: str = ""
@@ -205,7 +205,7 @@ def parse_pod(raw: object) -> Pod:
         unsupported=tuple(unsupported),
         preferences=affinity.preferences,
         storage=storage,
-        features=common.features,
+        features=with_volumes(common.features, spec) if claims or not node else common.features,
         scored_requests=resources.scored_bound if node else resources.scored_pending,
         owner=common.controller if common.owner_uid else "",
         started=shared(status.text("startTime")),

@@ -239,6 +239,16 @@ def test_new_fields_of_pods_need_features_of_the_node(spec, container, feature):
     assert parse_pod(o.pod("pod", containers=[{"name": "main", **container}], **spec)).features == {feature}
 
 
+@pytest.mark.parametrize("node", ["", "node-a"])
+@pytest.mark.parametrize(
+    ("key", "features"), [*((f"MLDSA{n}", {"PodCertificateMLDSA"}) for n in (44, 65, 87)), ("ED25519", set())]
+)
+def test_a_certificate_with_an_ml_dsa_key_needs_a_feature_of_the_node(node, key, features):
+    sources = [{"serviceAccountToken": {}}, {"podCertificate": {"keyType": key}}]
+    volumes = [{"name": "empty", "projected": {}}, {"name": "identity", "projected": {"sources": sources}}]
+    assert parse_pod(o.pod("pod", nodeName=node, volumes=volumes)).features == features
+
+
 def test_the_resources_that_devices_take_count_for_their_pod():
     extra = [{"containerName": name, "requests": {"cpu": cpu}} for name, cpu in (("main", "1"), ("", "4"))]
     pod = parse_pod(o.pod("pod", status={"extraNodeAllocatableResources": extra}, **o.cpu("2")))

@@ -54,6 +54,7 @@ def with_everything(pod: JSON) -> JSON:
     sources = {
         "persistentVolumeClaim": {"claimName": "data"},
         "ephemeral": {"volumeClaimTemplate": {}},
+        "projected": {"sources": [{"podCertificate": {"keyType": "MLDSA65"}}]},
         "iscsi": {"iqn": "disk", "readOnly": True},
         "rbd": {"monitors": ["a"], "image": "disk"},
         "gcePersistentDisk": {"pdName": "disk"},
