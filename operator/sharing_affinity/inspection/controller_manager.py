@@ -137,6 +137,8 @@ def _why_stalled(rollout: Rollout) -> str:
         return "the rollout can stop, depending on which workload gets the free room first"
     if rollout.awaits_others:
         return "the rollout can stop: new pods wait for devices that Jobs or other pods hold until they end"
+    if rollout.unready and not rollout.starting:
+        return f"the rollout stops until pod {rollout.unready[min(rollout.unready)]} is ready"
     if not rollout.left:
         return f"the rollout stops because {len(rollout.starting)} new pod(s) stay pending"
     return f"the rollout stops because new pods stay pending; {rollout.left} old pod(s) keep their devices"

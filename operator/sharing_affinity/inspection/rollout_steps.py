@@ -45,8 +45,10 @@ def begin(simulation: Simulation, count: int) -> None:
         rollout.starting = [pod.key for pod in awaited if pod.key in simulation.pods]
         if plan.stateful:
             rollout.members = {ordinal_of(pod.meta.name): pod for pod in plan.old}
-            settled = (pod for pod in plan.old if pod.key not in simulation.pods)
-            rollout.unready = {ordinal_of(pod.meta.name) for pod in settled if not is_serving(pod)}
+            unready = [pod for pod in (*plan.current, *plan.old) if pod.phase == "Running" and not pod.ready]
+            if plan.stateful.parallel:
+                unready += (pod for pod in plan.old if not is_serving(pod) and pod.key not in simulation.pods)
+            rollout.unready = {ordinal_of(pod.meta.name): pod.meta.name for pod in unready}
         simulation.rollouts.append(rollout)
         simulation.applied.append(rollout)
     _step_all(simulation)
@@ -106,18 +108,16 @@ def _replace_members(simulation: Simulation, rollout: Rollout, update: StatefulU
     version, new = simulation.engine.options.kubernetes_version, rollout.new
     in_order = rollout.plan.replaces and not update.parallel
     while True:
-        unavailable = {ordinal_of(name) for _, name in rollout.starting}
+        unavailable = {*rollout.unready, *(ordinal_of(name) for _, name in rollout.starting)}
         while new and not (in_order and any(other < _ordinal(new[0]) for other in unavailable)):
             unavailable.add(ordinal_of(_create(simulation, rollout, new.popleft()).meta.name))
-        if update.parallel:
-            unavailable |= rollout.unready
         if not (ordinals := update.deleted_next(version, rollout.members, unavailable)):
             return
         gone = [*map(rollout.members.pop, ordinals)]
         for pod in gone:
             controller_manager.delete(simulation, pod)
             rollout.old.remove(pod)
-        rollout.unready.difference_update(ordinals)
+        rollout.unready = {n: name for n, name in rollout.unready.items() if n not in ordinals}
         keys = {pod.key for pod in gone}
         new.extend(sorted(map(rollout.successors.pop, keys), key=_ordinal))
         rollout.starting = [key for key in rollout.starting if key not in keys]

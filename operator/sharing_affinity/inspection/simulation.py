@@ -34,8 +34,8 @@ class Rollout:
     """The old pods that wait for their successors, by the successor."""
     members: dict[int, Pod] = field(default_factory=dict)
     """The old pods of a StatefulSet by ordinal, highest first."""
-    unready: set[int] = field(default_factory=set)
-    """Those of the ``members`` that are not available, and await no decision."""
+    unready: dict[int, str] = field(default_factory=dict)
+    """The names of a StatefulSet's pods that are not ready and await no decision, by ordinal."""
     is_sorted: bool = False
     has_chance: bool = False
     """Whether the controller may also remove the old pods in a better order."""

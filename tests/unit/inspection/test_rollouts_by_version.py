@@ -52,6 +52,21 @@ def test_a_pending_pod_below_the_partition_stops_a_parallel_rollout_only_on_1_37
     assert dump.left == left
 
 
+@pytest.mark.parametrize(
+    ("policy", "version", "waits"),
+    [
+        ("OrderedReady", "1.38", True),
+        ("Parallel", "1.36", False),
+        ("Parallel", "1.37", True),
+        ("Parallel", "1.38", False),
+    ],
+)
+def test_a_running_pod_that_is_not_ready_can_hold_a_rollout_back(cli, policy, version, waits):
+    dump = Dump(cli, "StatefulSet", "n1/a", "n2/a").run("n1/a", ready=False).run("n2/a")
+    dump.apply(version=version, podManagementPolicy=policy, updateStrategy=update(partition=1))
+    assert ("the rollout stops until pod w-0 is ready" in dump.errors, 1 in dump.left) == (waits, waits)
+
+
 @pytest.mark.parametrize(("version", "left"), [("1.36", [0, 1]), ("1.37", [1, 2])])
 def test_since_1_37_an_old_pod_that_is_not_ready_goes_first(cli, version, left):
     dump = Dump(cli, "StatefulSet", "n1/a").run("n1/a", ready=False).run("n1/a", 2)
