@@ -17,10 +17,11 @@ _CONTROLLERS = ("deployment", "replicaset", "statefulset", "disruption")
 
 
 @contextmanager
-def cluster_with_priorities(*more_controllers):
+def cluster_with_priorities(*more_controllers, **options):
     """Yields the cluster, and the kubeconfig of an operator that may evict."""
     controllers = (*FEW_CONTROLLERS, *(f"{one}-controller" for one in (*_CONTROLLERS, *more_controllers)))
-    cluster = local.up(local.Options(name=f"pytest-prio-{os.getpid()}", nodes=0, controllers=controllers))
+    name = f"pytest-prio-{os.getpid()}"
+    cluster = local.up(local.Options(name=name, nodes=0, controllers=controllers, **options))
     try:
         for value in PRIORITIES:
             body = {"metadata": {"name": f"p{value}"}, "value": value}
