@@ -18,7 +18,8 @@ def test_some_drains():
     if chosen := os.environ.get("DRAIN_SEEDS"):
         judged(seeds_in(chosen), at_once=6)
     else:
-        counts = judged(range(6), at_once=6)
+        # These seeds have fatal rules, an index without a retry, and two pods with one retry.
+        counts = judged(range(9, 15), at_once=6)
         assert 2 <= counts["drained Jobs"] < counts["Jobs"]
 
 
