@@ -97,7 +97,7 @@ class Courses:
         current = self._current(live, top)
         new = [pod for pod in live if revision_of(pod) == current]
         old = [pod for pod in live if revision_of(pod) != current]
-        if top is not None and top.stateful is not None:
+        if top is not None and top.stateful is not None and top.rolls:
             old = [pod for pod in old if ordinal(pod) >= top.partition]
         if not old:
             return None
@@ -105,7 +105,7 @@ class Courses:
         rollout = Rollout(workload, Course.GOES_ON, waiters, old, [pod for pod in pods if pod.meta.deleting])
         if top is None or top.kind not in ("Deployment", "StatefulSet", "DaemonSet"):
             return replace(rollout, course=Course.UNKNOWN)
-        if not top.rolls and top.kind != "Deployment":
+        if not top.rolls and top.kind != "Deployment" and not (top.stateful and top.stateful.updated):
             return replace(rollout, course=Course.ON_DELETE)
         if not (top.replicas and top.observed and (top.paused or (top.rolls and waiters))):
             return rollout
@@ -145,12 +145,8 @@ class Courses:
         lost = [
             pod for pod in (*live, *rollout.ending) if waits(state, pod) or is_stuck(state, pod, self._now)
         ]
-        if not top.parallel:
-            goes_on = False  # a waiting member stops it, whatever its ordinal
-        elif limit is None:
-            goes_on = max(map(ordinal, rollout.old)) > max(map(ordinal, rollout.waiters))
-        else:
-            goes_on = len(lost) < limit
+        old, down = sorted(map(ordinal, rollout.old), reverse=True), set(map(ordinal, lost))
+        goes_on = top.stateful and top.stateful.deleted_next(state.options.kubernetes_version, old, down)
         placed = sum(not waits(state, pod) for pod in live) - sum(not waits(state, p) for p in rollout.old)
         return replace(
             rollout,
@@ -184,12 +180,13 @@ class Courses:
         """The revision to which the workload rolls. Without its objects, that of the youngest waiting pod."""
         youngest = sorted(live, key=lambda pod: (waits(self._state, pod), pod.meta.created), reverse=True)
         one_each = {revision_of(pod): pod for pod in youngest}
+        label = top and top.revision_among(live)
         for revision, pod in one_each.items():
             if top is not None and top.kind == "Deployment":
                 made_by = self._read(controller_of(pod))
                 if made_by is None or made_by.digest == top.digest:
                     return revision
-            elif top is None or top.revision is None or top.revision in pod.labels.items():
+            elif label is None or label in pod.labels.items():
                 return revision
         return None
 
