@@ -1,6 +1,7 @@
 """A stopped rollout is told to lift cordons, if that is enough."""
 
 from harness import objects as o
+from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, full, nodes, recreate, remedies, unavailable
 
 from sharing_affinity.api.cordons import DeviceName, cordon_of
@@ -38,6 +39,17 @@ def test_a_pending_pod_of_another_workload_takes_one_of_them():
     cordon_node(world, "s2")
     world.wait(24)
     assert remedies(world)[0] == "uncordon node(s) s1, s2"
+
+
+def test_cordons_that_only_other_pods_wait_for_are_not_named():
+    world = Rolling(*nodes("n1"))
+    world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
+    world.fill("a", n1=3)
+    cordon_node(world, "s1")
+    cordon_node(world, "s2")
+    assert not world.start("rival", "c", nodeSelector={"kubernetes.io/hostname": "s1"})
+    assert not world.replica("web-new", "b", node="s2")
+    assert remedies(world)[0] == "uncordon node(s) s2"
 
 
 def test_a_cordoned_node_that_is_down_is_no_remedy():

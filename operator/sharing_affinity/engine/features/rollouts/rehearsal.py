@@ -241,18 +241,20 @@ class Rehearsal:
         return Winner(only, solution) if solution is not None else None
 
     def matching_nodes(self) -> set[str]:
-        """The nodes that may reach devices which the new pods ask for."""
+        """The nodes on which pods may hold what new pods need: all, if these ask for a common pool."""
         state, found = self._state, set[str]()
-        for claims in filter(None, (self._placer.supposed(p, self._claims[p.key]) for p in self._waiters)):
-            if not all(map(is_local, claims.alternatives)):
-                return set(state.nodes)
-            found.update(*choose(state, self._placer.reader, claims).matching)
+        for pod in self._waiters:
+            if claims := self._placer.supposed(pod, self._claims[pod.key]):
+                if not all(map(is_local, claims.alternatives)):
+                    return set(state.nodes)
+                matching = set[str]().union(*choose(state, self._placer.reader, claims).matching)
+                found.update(node.name for node in self.may_use(matching, pod))
         return found
 
     def may_use(self, nodes: Iterable[str], like: Pod | None = None) -> list[Node]:
         """The nodes that new pods could use if they were empty."""
-        attempt = self._attempt(self._next(None, like))
-        known = filter(None, map(self._state.nodes.get, dict.fromkeys(nodes)))
+        known = list(filter(None, map(self._state.nodes.get, dict.fromkeys(nodes))))
+        attempt = self._attempt(self._next(next(iter(known), None), like))
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
     def has_room(self, nodes: Iterable[Node], pods: int) -> Steps[bool]:

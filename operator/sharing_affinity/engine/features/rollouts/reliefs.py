@@ -82,23 +82,28 @@ class HigherLimits(Relief):
 
 
 class NoCordon(Relief):
-    """Cordoned nodes and devices, one after the other. The pending pods in ``rivals`` come first."""
+    """Cordoned nodes and devices, one after the other. The pending pods in ``rivals`` take them first."""
 
     def __init__(self, rivals: Sequence[Sequence[Pod]]) -> None:
         self._rivals, self.uncordoned = rivals, Uncordoned(set(), set())
         self._parts: Sequence[Part] = ()
+        self._left: list[int] = []
 
     def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
         rehearsal.uncordoned, self._parts = self.uncordoned, parts
-        for pods in self._rivals:
-            for _ in pods:
-                if not (rehearsal.arrive(like=pods[0]) or self._open(rehearsal, pods[0], arrives=True)):
-                    break
+        self._left = [len(pods) for pods in self._rivals]
+        if any(self.uncordoned):
+            self._serve_rivals(rehearsal)
 
     def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+        if not any(rehearsal.uncordon_for(part.waiter) for part in stopped):
+            return False
+        self._serve_rivals(rehearsal)
         for part in self._parts:
             part.has_room[ANY_NODE] = None
-        return any(self._open(rehearsal, part.waiter, arrives=False) for part in stopped)
+        return True
 
-    def _open(self, rehearsal: Rehearsal, pod: Pod, *, arrives: bool) -> bool:
-        return rehearsal.uncordon_for(pod) and (not arrives or rehearsal.arrive(like=pod) is not None)
+    def _serve_rivals(self, rehearsal: Rehearsal) -> None:
+        for index, pods in enumerate(self._rivals):
+            while self._left[index] and rehearsal.arrive(like=pods[0]):
+                self._left[index] -= 1

@@ -155,7 +155,7 @@ class Verdict:
             ending = [
                 pod for pod in pods if pod.ends_by_itself or pod.meta.deleting or pod.meta.uid in victims
             ]
-            is_near = name in matching or any(pod.claims for pod in pods)
+            is_near = name in matching or (not rehearsal.is_local and any(pod.claims for pod in pods))
             if is_near and (rehearsal.release_unused(node) or ending):
                 self.played += len(ending)
                 rehearsal.leave(ending)
