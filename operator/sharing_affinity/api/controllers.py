@@ -12,7 +12,7 @@ from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.jobs import Retries, read_retries, replaces_pods
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_meta
-from sharing_affinity.api.pods import Pod, forbids_moves, parse_pod
+from sharing_affinity.api.pods import Pod, forbids_moves, kind_of, parse_pod
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.api.replicas import read_replica
 from sharing_affinity.api.shares import parse_share
@@ -45,6 +45,8 @@ class Controller:
     kind: str
     parent: Ref | None
     """The workload of which a ReplicaSet or ReplicationController is one revision."""
+    owner: Ref | None
+    """Its own controller."""
     replicas: int
     """The pods that it wants. For a Job or DaemonSet, only whether it still makes pods."""
     template: Pod
@@ -113,8 +115,16 @@ def controller_of(pod: Pod) -> Ref | None:
     return Ref(kind, pod.meta.namespace, name) if kind else None
 
 
+def top_of(pod: Pod) -> Ref | None:
+    """Name the topmost controller that is known. It can be above the StatefulSet of `workload_of`."""
+    kind, _, name = pod.top.partition("/")
+    return Ref(kind, pod.meta.namespace, name) if kind else workload_of(pod)
+
+
 def workload_of(pod: Pod) -> Ref | None:
     """Name what people have deployed. A Deployment names its ReplicaSets, so no object has to be read."""
+    if pod.top and not pod.owner.startswith("StatefulSet/"):
+        return top_of(pod)
     ref, suffix = controller_of(pod), f"-{pod.labels.get(TEMPLATE_HASH)}"
     if ref is not None and ref.kind == "ReplicaSet" and ref.name.endswith(suffix):
         return Ref("Deployment", ref.namespace, ref.name.removesuffix(suffix))
@@ -125,8 +135,8 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     """An object of a kind in `VERSIONS`. Raises `BadObject`."""
     root = Reader.document_of(raw, kind := raw["kind"])
     meta, metadata, spec = read_meta(root), root.obj("metadata"), root.obj("spec")
-    owners = metadata.each("ownerReferences") if kind in ("ReplicaSet", "ReplicationController") else ()
-    parents = (Ref(o.text("kind"), meta.namespace, o.text("name")) for o in owners if o.flag("controller"))
+    owners = (one for one in metadata.each("ownerReferences") if one.flag("controller"))
+    owner = next((Ref(kind_of(one), meta.namespace, one.text("name")) for one in owners), None)
     retries = read_retries(root) if kind == "Job" else None
     replicas = int(replaces_pods(root)) if retries else spec.integer("replicas", 1)
     strategy, generation = spec.obj("strategy"), metadata.integer("generation")
@@ -136,7 +146,8 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     return Controller(
         meta=meta,
         kind=kind,
-        parent=next(parents, None),
+        parent=owner if kind in ("ReplicaSet", "ReplicationController") else None,
+        owner=owner,
         replicas=0 if meta.deleting else replicas,
         template=_pod(spec.obj("template"), meta),
         digest=template_digest(spec.obj("template")),

@@ -41,6 +41,7 @@ from sharing_affinity.api.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.storage import NO_STORAGE, SOURCES, PodStorage, read_pod_storage
 
 _REPLICATING: Final = {("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("v1", "ReplicationController")}
+_BUILT_IN: Final = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "ReplicationController", "Job")
 MAY_MOVE: Final = {
     names.DO_NOT_MOVE_ANNOTATION: "false",
     "karpenter.sh/do-not-disrupt": "false",
@@ -145,6 +146,8 @@ class Pod:
     """When a pod that is still Pending got its node."""
     finished_at: float | None = None
     """When a pod finished, if its conditions show that."""
+    top: str = ""
+    """Kind and name of the topmost controller, if the engine knows more than `controller` says."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -222,6 +225,7 @@ def parse_pod(raw: object) -> Pod:
         replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
         starting_since=_bound_at(status) if node and phase == "Pending" else None,
         finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
+        top=common.top,
     )
 
 
@@ -236,6 +240,7 @@ class _Common(NamedTuple):
     tolerations: tuple[PodToleration, ...]
     controller: str
     owner_uid: str
+    top: str
     scheduler: str
     priority: int
     gates: tuple[str, ...]
@@ -272,7 +277,7 @@ def _common(part: Reader) -> _Common:
     spec = part.obj("spec")
     resources, counts, host_ports, features = _read_containers(part)
     node_selector, tolerations = _read_node_rules(spec)
-    controller, owner_uid = _controller(part.obj("metadata"))
+    controller, owner_uid, top = _controller(part.obj("metadata"))
     has_claims = spec.has("resourceClaims") or _EXTENDED in part.data["status"]
     return _Common(
         resources=resources,
@@ -283,6 +288,7 @@ def _common(part: Reader) -> _Common:
         tolerations=tolerations,
         controller=controller,
         owner_uid=owner_uid,
+        top=top,
         scheduler=sys.intern(spec.text("schedulerName") or names.DEFAULT_SCHEDULER),
         priority=spec.integer("priority"),
         gates=spec.many("schedulingGates", lambda r: r.text("name")),
@@ -542,12 +548,22 @@ def _sidecars(spec: Reader) -> list[Reader]:
     return [r for r in spec.each("initContainers") if r.text("restartPolicy") == "Always"]
 
 
-def _controller(metadata: Reader) -> tuple[str, str]:
-    """Kind and name of the controller, and its UID if kube-scheduler spreads its pods. Files may lack it."""
+def kind_of(owner: Reader) -> str:
+    """Read the kind of an ownerReference. A custom kind with the name of a built-in one gets its group."""
+    kind, group = owner.text("kind"), owner.text("apiVersion").rpartition("/")[0]
+    return f"{kind}.{group}" if kind in _BUILT_IN and "." in group else kind
+
+
+def _controller(metadata: Reader) -> tuple[str, str, str]:
+    """Kind and name of the controller, its UID if kube-scheduler spreads its pods, and `Pod.top`.
+
+    Files may lack the UID.
+    """
     for owner in metadata.each("ownerReferences"):
         if owner.flag("controller"):
             name = shared(f"{owner.text('kind')}/{owner.text('name')}")
             if (owner.text("apiVersion"), owner.text("kind")) not in _REPLICATING:
-                return name, ""
-            return name, shared(owner.text("uid") or f"{metadata.text('namespace')}/{name}")
-    return "", ""
+                exact = shared(f"{kind_of(owner)}/{owner.text('name')}")
+                return name, "", "" if exact == name else exact
+            return name, shared(owner.text("uid") or f"{metadata.text('namespace')}/{name}"), ""
+    return "", "", ""

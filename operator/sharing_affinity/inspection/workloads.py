@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import TYPE_CHECKING
 
 from sharing_affinity.api.extended_resources import shape_of
@@ -25,6 +25,7 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     from sharing_affinity.runtime.kube import workloads
 
     engine, reader = simulation.engine, simulation.engine.workloads
+    await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
     locks = loose_among(engine.device_uses(engine.affinity_pools()))
     holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
     holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
@@ -39,6 +40,15 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     answers = await workloads.read(client, refs)
     reader.objects.note(answers, float("inf"))  # a command reads once
     return workloads.unread(answers)
+
+
+async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:
+    """Read what leads to the topmost controllers of the pods in these namespaces."""
+    from sharing_affinity.runtime.kube import workloads
+
+    objects = simulation.engine.workloads.objects
+    while refs := [ref for ref in objects.owners.wanted if ref.namespace in namespaces]:
+        objects.note(await workloads.read(client, refs), float("inf"))
 
 
 def missing(simulation: Simulation) -> Iterator[str]:

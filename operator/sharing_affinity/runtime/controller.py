@@ -444,7 +444,8 @@ class Controller:
         wanted = engine.workloads.objects.wanted
         if not orders.decide:
             wanted.clear()  # nobody reads them
-        result.wants_workloads = bool(wanted)
+        # A standby follows the owners too, so that it has the same reservations as the leader.
+        result.wants_workloads = bool(wanted or engine.workloads.objects.owners.wanted)
         result.wants_costs = orders.decide and bool(engine.workloads.objects.lacking_costs)
         result.wants_templates = bool(engine.workloads.objects.template_users)
         result.changes, result.notices = engine.settle(), engine.notices()

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import Any
 
 from kubernetes_cel.memory import Memory
@@ -119,7 +120,8 @@ class ClusterState:
         self._nodes.followers.append(self.fill.node_changed)
         self.usage.followers.append(self.fill.pod_counted)
 
-        self.workload_objects = objects.WorkloadObjects(self.pods)
+        self.workload_objects = objects.WorkloadObjects(self.pods, weakly(self._owners_read))
+        self._owners, self._pods_seen = self.workload_objects.owners, -inf
         self.exemptions = Exemptions(
             self.nodes,
             self.pools,
@@ -197,7 +199,10 @@ class ClusterState:
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
             **self.storage.routes(),
             **self.surroundings.routes(),
-            **{kind: _workload_route(self.workload_objects, kind) for kind in objects.KINDS},
+            **{
+                kind: _workload_route(self.workload_objects, kind, weakly(self._follow_owners))
+                for kind in objects.KINDS
+            },
         }
 
     @property
@@ -280,9 +285,24 @@ class ClusterState:
                 feature.claim_releasing(claim, now)
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
-        before = self.pods.get(pod.key)
-        changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
-        return self._pod_changed(before, self.pods[pod.key], changes, now)
+        before, self._pods_seen = self.pods.get(pod.key), now
+        pod = self._owners.with_top(counted_by(pod, self.options.kubernetes_version), now)
+        changes = self._pods.apply(pod, now)
+        changes = self._pod_changed(before, self.pods[pod.key], changes, now)
+        return changes | self._follow_owners(now) if self._owners.outdated else changes
+
+    def _owners_read(self, asked_at: float) -> None:
+        """Wake the refused pods: no plan was made for those whose workload was not known."""
+        now = max(self._pods_seen, asked_at) if asked_at < inf else self._pods_seen
+        self.note(self._follow_owners(now) | Changes(frozenset({hints.NODES})))
+
+    def _follow_owners(self, now: float) -> Changes:
+        """Give pods the topmost controller that has become known. Their siblings may now join them."""
+        changes, keys, self._owners.outdated = Changes(), self._owners.outdated, {}
+        for before in filter(None, map(self.pods.get, keys)):
+            self._pods.replace_view(pod := self._owners.with_top(before, now))
+            changes |= self._pod_changed(before, pod, Changes(frozenset({hints.NODES})), now)
+        return changes
 
     def _remove_pod(self, key: PodKey, now: float) -> Changes:
         before = self.pods.get(key)
@@ -335,10 +355,11 @@ class ClusterState:
         return Changes(frozenset({hints.device_class(name)}))
 
 
-def _workload_route(known: objects.WorkloadObjects, kind: str) -> Route:
-    def apply(view: objects.View, _now: float) -> Changes:
-        known.views[Ref(kind, *view.meta.key)] = view
-        return Changes()
+def _workload_route(known: objects.WorkloadObjects, kind: str, follow: Callable[[float], Changes]) -> Route:
+    def apply(view: objects.View, now: float) -> Changes:
+        known.views[ref := Ref(kind, *view.meta.key)] = view
+        known.owners.found([ref], known.views.get)
+        return follow(now)
 
     def remove(key: tuple[str, str], _now: float) -> Changes:
         known.views.pop(Ref(kind, *key), None)

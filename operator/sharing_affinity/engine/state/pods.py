@@ -114,6 +114,13 @@ class PodTracker:
             given |= _moved(pod)
         return changes | Changes(frozenset(given))
 
+    def replace_view(self, pod: Pod) -> None:
+        """Store a view that differs only in the pod's workload."""
+        self.pods[pod.key] = pod
+        self.pin(pod)
+        if pod.key in self.pending:
+            self.pending.put(pod)
+
     def _is_in_scheduler_queue(self, pod: Pod) -> bool:
         """Pods with claims or a group may wait for other objects."""
         held_back = pod.claims or pod.group or pod.gates or pod.meta.deleting or pod.finished

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from itertools import islice
 from math import inf
 from typing import Any, Final, NamedTuple
 
@@ -22,10 +23,12 @@ from sharing_affinity.api.controllers import (
     Controller,
     Ref,
     parse_controller,
+    top_of,
     workload_of,
 )
 from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.workloads.owners import Owners
 
 KINDS: Final = (*VERSIONS, TEMPLATE)
 BY_UID: Final = "*"
@@ -34,6 +37,7 @@ KEPT: Final = 120.0
 """Seconds after which an object is forgotten, unless it was read again."""
 
 _SERVICES: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationController/")
+_NO_WORKLOADS: Final = ("Node/", "Pod/")
 
 View = Controller | Claim
 Revision = tuple[str, str | None]
@@ -51,12 +55,15 @@ def parse(raw: Mapping[str, Any]) -> View:
 
 
 class WorkloadObjects:
-    def __init__(self, pods: Mapping[PodKey, Pod]) -> None:
-        self._pods = pods
+    """``traced`` is called with the time of a read that `owners` has waited for."""
+
+    def __init__(self, pods: Mapping[PodKey, Pod], traced: Callable[[float], None] = lambda _: None) -> None:
+        self._pods, self._traced = pods, traced
         self._members: dict[Ref, dict[PodKey, None]] = {}
         self._owned: dict[str, dict[PodKey, None]] = {}
         self._revisions: dict[Ref, Counter[Revision]] = {}
         self.views: dict[Ref, View] = {}
+        self.owners = Owners(pods, self.views)
         self.on_demand = False
         """Whether the caller reads what is wanted. Otherwise, what it has not shown does not exist."""
         self.wanted: dict[Ref, float] = {}
@@ -80,6 +87,7 @@ class WorkloadObjects:
             self.template_users.pop(before.key, None)
         if before and pod and _ties(before) == _ties(pod):
             return
+        self.owners.follow(before, pod)
         if before is not None and (workload := _member_of(before)):
             _discard(self._members, workload, before.key)
             self._revisions[workload] -= Counter([revision_of(before)])
@@ -112,6 +120,10 @@ class WorkloadObjects:
         """The pods of all revisions that have not finished."""
         return [pod for key in self._members.get(workload, ()) if not (pod := self._pods[key]).finished]
 
+    def current(self, pod: Pod) -> Pod:
+        """The engine's view of a pod, which has its topmost controller."""
+        return self._pods.get(pod.key, pod)
+
     def owned_by(self, owner_uid: str) -> list[Pod]:
         return [self._pods[key] for key in self._owned.get(owner_uid, ())]
 
@@ -130,11 +142,19 @@ class WorkloadObjects:
         return self.on_demand
 
     def is_deleted(self, ref: Ref) -> bool:
-        return self._reads[ref][1] if ref in self._reads else not (self.on_demand or ref in self.views)
+        if ref in self._reads:
+            return self._reads[ref][1]
+        return ref.kind in (*KINDS, BY_UID) and not (self.on_demand or ref in self.views)
+
+    def awaits_owners(self, pod: Pod) -> bool:
+        """Whether a read may still change which pods are of this pod's workload."""
+        return self.on_demand and self.owners.is_awaited(pod)
 
     def most_wanted(self, count: int) -> list[Ref]:
         """An eviction needs the newest answers, so its objects come first."""
-        return heapq.nlargest(count, self.wanted, key=self.wanted.__getitem__)
+        first = heapq.nlargest(count, self.wanted, key=self.wanted.__getitem__)
+        owners = (ref for ref in reversed(self.owners.wanted) if ref not in self.wanted)
+        return [*first, *islice(owners, count - len(first))]
 
     def note(self, answers: Answers, asked_at: float) -> None:
         """Take the answers to requests that were sent after ``asked_at``."""
@@ -151,6 +171,11 @@ class WorkloadObjects:
                 view = parse(raw)
                 named = Ref(raw["kind"], *view.meta.key)
                 self.views[named], self._reads[named] = view, self._reads[ref]
+        traced = [ref for ref in (*answers.found, *answers.failed) if ref in self.owners.wanted]
+        self.owners.found([ref for ref in answers.found if ref in self.views], self.views.get)
+        self.owners.failed({ref: answers.failed.get(ref, 0) for ref in traced}, asked_at)
+        if self.owners.outdated or any(ref.kind != "StatefulSet" for ref in traced):
+            self._traced(asked_at)
 
 
 def needs_template(pod: Pod) -> bool:
@@ -163,7 +188,15 @@ def needs_template(pod: Pod) -> bool:
 
 def service_of(pod: Pod) -> Ref | None:
     """Name the workload of a pod, if that keeps its pods running."""
-    return workload_of(pod) if pod.controller.startswith(_SERVICES) else None
+    if pod.controller.startswith(_SERVICES):
+        return workload_of(pod)
+    is_kept_running = pod.controller and not (pod.ends_by_itself or pod.controller.startswith(_NO_WORKLOADS))
+    return workload_of(pod) if is_kept_running else None
+
+
+def family_of(pod: Pod) -> Ref | None:
+    """As `service_of`, but the StatefulSets of one controller count as one workload."""
+    return top_of(pod) if pod.top and not pod.ends_by_itself else service_of(pod)
 
 
 def revision_of(pod: Pod) -> Revision:
@@ -171,8 +204,7 @@ def revision_of(pod: Pod) -> Revision:
 
 
 def _member_of(pod: Pod) -> Ref | None:
-    counts = pod.claims and (pod.owner_uid or pod.controller.startswith("DaemonSet/"))
-    return workload_of(pod) if counts else None
+    return service_of(pod) if pod.claims else None
 
 
 def lacks_cost(pod: Pod) -> bool:
@@ -182,7 +214,7 @@ def lacks_cost(pod: Pod) -> bool:
 
 
 def _ties(pod: Pod) -> object:
-    return pod.claims and (pod.owner_uid, pod.controller, pod.labels)
+    return pod.claims and (pod.owner_uid, pod.controller, pod.labels, pod.top, pod.ends)
 
 
 def _discard(index: dict[Any, dict[PodKey, None]], group: object, pod: PodKey) -> None:

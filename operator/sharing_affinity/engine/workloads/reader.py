@@ -153,7 +153,7 @@ class Workloads:
 
     def rollout(self, pod: Pod) -> Replicas | None:
         """The pods of a Deployment that is rolling, with the number that it keeps available."""
-        if (workload := workload_of(pod)) is None:
+        if (workload := workload_of(pod)) is None or workload.kind not in VERSIONS:
             return None
         pods = self.objects.pods_of(workload)
         if len({one.owner_uid for one in pods if not one.meta.deleting}) < 2:

@@ -24,9 +24,9 @@ AT_ONCE: Final = 8
 
 async def read(client: Client, refs: Iterable[Ref], pacer: Pacer | None = None) -> Answers:
     """Nothing is raised. Once the server does not answer, or stays throttled, the remaining objects fail
-    without a request."""
+    without a request. The kinds of other projects are left out."""
     found: dict[Ref, dict[str, Any]] = {}
-    failed = dict.fromkeys(refs, 0)
+    failed = dict.fromkeys((ref for ref in refs if ref.kind in KINDS or ref.kind == BY_UID), 0)
     todo = iter(tuple(failed))
 
     async def work() -> None:

@@ -111,6 +111,8 @@ class Admission:
         def checked(attempt: Attempt) -> T:
             if self._state.holders.unextracted or any(map(self._state.is_unsettled, attempt.pod_claims.ours)):
                 raise NotReady(())
+            if self._state.workload_objects.awaits_owners(attempt.pod):
+                raise NotReady(())  # the holders may be its own old pods
             return work(attempt)
 
         return self.placer.attempt(key, now, checked, soon)

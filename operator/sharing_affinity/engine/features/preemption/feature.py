@@ -18,7 +18,7 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Review, Unplaced
-from sharing_affinity.engine.workloads.objects import service_of
+from sharing_affinity.engine.workloads.objects import family_of
 
 
 class Preemption(Feature):
@@ -35,7 +35,7 @@ class Preemption(Feature):
 
     def likeness(self, pod: Pod) -> Hashable:
         """Closed devices are open to the replacements of a workload, and a back-off is one pod's own."""
-        return service_of(pod), pod.key if pod.meta.uid in self.plans.evicted else None
+        return family_of(pod), pod.key if pod.meta.uid in self.plans.evicted else None
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         plan = None if refusal.stall else self.plans.by_pod.get(pod.key)

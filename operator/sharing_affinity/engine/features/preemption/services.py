@@ -1,4 +1,4 @@
-"""The Deployments, StatefulSets and DaemonSets that hold devices, or did so a moment ago.
+"""The workloads that keep their pods running, and hold devices or did so a moment ago.
 
 Their new pods replace holders. Keeping these off a closed device would drain a service.
 """
@@ -11,7 +11,7 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine.workloads.objects import service_of
+from sharing_affinity.engine.workloads.objects import family_of
 
 MEMORY: Final = 900.0
 """Seconds for which a service is known after its last holder."""
@@ -28,7 +28,7 @@ class Services:
         """A pod has changed."""
         self._since = min(self._since, now)
         was, now_is = (
-            service_of(pod) if pod and pod.claims and pod.node_name else None for pod in (before, after)
+            family_of(pod) if pod and pod.claims and pod.node_name else None for pod in (before, after)
         )
         if was == now_is:
             return
@@ -45,12 +45,12 @@ class Services:
 
     def placed(self, pod: Pod, now: float) -> None:
         """A pod has got its devices. Whether the next replica may join must not depend on its bind."""
-        if (service := service_of(pod)) is not None and service not in self._holders:
+        if (service := family_of(pod)) is not None and service not in self._holders:
             self._left.pop(service, None)
             self._left[service] = now
 
     def is_replacement(self, pod: Pod) -> bool:
-        service = service_of(pod)
+        service = family_of(pod)
         if service is None or service in self._holders or service in self._left:
             return service is not None
         # No operator has judged this pod, and its predecessor may have ended before this one started.

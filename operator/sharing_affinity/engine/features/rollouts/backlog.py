@@ -32,9 +32,10 @@ class Backlog:
         self._state = state
         self.unsorted: dict[Ref, list[Pod]] = {}
         """The pods whose controller has to be read."""
+        self._restarting: Container[Ref] = ()
 
     def begin(self, restarting: Container[Ref], now: float) -> None:
-        state, objects = self._state, self._state.workload_objects
+        state, objects, self._restarting = self._state, self._state.workload_objects, restarting
         pods = [pod for pod in map(state.pods.__getitem__, state.pending) if not state.is_served(pod)]
         if len({service_of(pod) for pod in pods}) < 2:
             return
@@ -50,11 +51,16 @@ class Backlog:
 
     def sort(self, now: float) -> None:
         """Move up the pods whose controller is known by now. After the last, decisions may begin."""
-        state, pending = self._state, self._state.pending
-        for workload in list(self.unsorted):
-            controller, is_awaited = state.workload_objects.controller(workload, -inf)
+        state, pending, objects = self._state, self._state.pending, self._state.workload_objects
+        for workload, pods in list(self.unsorted.items()):
+            controller, is_awaited = objects.controller(workload, -inf)
+            is_awaited = is_awaited or objects.awaits_owners(pods[0])
             for pod in self.unsorted.pop(workload) if not is_awaited or now >= pending.held_until else ():
-                if controller and controller.meta.created and pod.key in pending:
+                # A read may have shown that the pod's ReplicaSet is one revision of a workload.
+                top = service_of(state.pods[pod.key]) if pod.key in pending else None
+                if top and top != workload and (top in self._restarting or objects.has_revisions(top)):
+                    pending.backdate(state.pods[pod.key], _FRONT)
+                elif controller and controller.meta.created and pod.key in pending:
                     created = _FRONT if controller.changed else controller.meta.created
                     pending.backdate(state.pods[pod.key], min(created, pod.meta.created))
         if not self.unsorted:

@@ -1,8 +1,9 @@
 """Reserves the devices that the pods of a workload have left for the next pods of that workload.
 
 1. A share is reserved from when its pod begins to end, while the controller wants further pods. A controller
-   that cannot be read is taken to want them. The victims of a plan reserve nothing, and neither do stuck
-   pods. A device of a node that is down is reserved only under a lock limit, of which it keeps a part.
+   that cannot be read is taken to want them, and so is a deleted one that its own controller may create
+   again. The victims of a plan reserve nothing, and neither do stuck pods. A device of a node that is down
+   is reserved only under a lock limit, of which it keeps a part.
 2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
 3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
    none may lock it against one of higher priority.
@@ -77,6 +78,7 @@ class KeptDevice(Reservation):
         self.progress, self.left_at, self.grown_at = progress, -inf, -inf
         """When a pod last began to end or went, and when a share was last added."""
         self.left: dict[str, Share] = {}
+        self._may_return = bool(pod.top) and owner.kind == "StatefulSet"
 
     def until(self) -> float:
         return min(self.progress.until + KEPT_FOR + self.progress.min_ready, self.left_at + LONGEST)
@@ -100,7 +102,9 @@ class KeptDevice(Reservation):
         controller, is_outdated = objects.controller(workload, self.grown_at)
         objects.controller(workload, now - RECENT)
         if is_outdated or controller is None:
-            return is_outdated or not objects.is_deleted(workload)
+            return is_outdated or self._may_return or not objects.is_deleted(workload)
+        if controller.meta.deleting and self._may_return:
+            return True
         live = [pod for pod in objects.pods_of(workload) if not pod.meta.deleting]
         served = [pod for pod in live if self._state.is_served(pod)]
         if not controller.replicas or workload.kind == "DaemonSet":
@@ -154,6 +158,9 @@ class Restarts:
             before = None
         if pod is None or not (pod.claims and pod.node_name):
             return
+        if before is not None and before.top != pod.top and _ends(before):
+            self._forget(before)
+            before = None
         if _ends(pod):
             if not (before and _ends(before)) and not self._is_given_up(pod, now):
                 overdue = min(parse_time(pod.meta.deletion_time) or now, now + pod.grace)
@@ -164,6 +171,13 @@ class Restarts:
                 self._progress[workload].note(pod.meta.uid, now if pod.ready else now + STARTING, now)
             if is_new:
                 self._hand_on(pod, workload, now)
+
+    def _forget(self, pod: Pod) -> None:
+        """Release what an ending pod has reserved before its topmost controller was known."""
+        workload = service_of(pod)
+        for kept in [*self.by_workload.get(workload, {}).values()] if workload else ():
+            kept.left = {uid: share for uid, share in kept.left.items() if share.pod_uid != pod.meta.uid}
+            self._release([] if kept.left else [kept])
 
     def catch_up(self, now: float) -> None:
         """Follow the ending pods again. The first lists may have shown them before their claims and pools."""

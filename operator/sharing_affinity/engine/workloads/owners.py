@@ -1,0 +1,123 @@
+"""Follows the ownerReferences from a pod with claims to its topmost controller, which becomes `Pod.top`.
+
+Only ReplicaSets, ReplicationControllers, StatefulSets and pods are followed. An object of any other kind ends
+the chain, so no right to read it is needed. The ReplicaSet of a Deployment tells its owner by its name.
+
+A chain is followed once, and is kept while its first controller has pods. An object that cannot be read ends
+the chain. After a passing failure, a later event of such a pod starts another read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from math import inf
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import TEMPLATE_HASH, Controller, Ref, top_of
+from sharing_affinity.engine.types import PodKey
+
+RETRY: Final = 30.0
+"""Seconds after which a read that has failed may be repeated."""
+_FOLLOWED: Final = ("ReplicaSet", "ReplicationController", "StatefulSet")
+_LONGEST: Final = 8
+"""The most links of a chain. Owners may form a cycle."""
+_FINAL: Final = (403, 404)
+
+
+@dataclass(slots=True, eq=False)
+class _Chain:
+    first: Ref
+    last: Ref
+    links: int = 0
+    top: str = ""
+    pods: set[PodKey] = field(default_factory=set)
+
+
+class Owners:
+    def __init__(self, pods: Mapping[PodKey, Pod], views: Mapping[Ref, object]) -> None:
+        self._pods, self._views = pods, views
+        self._chains: dict[tuple[str, str], _Chain] = {}
+        self._open: dict[Ref, list[_Chain]] = {}
+        """The chains that may go on, by their last object."""
+        self.wanted: dict[Ref, None] = {}
+        """The objects that have to be read."""
+        self._failed: set[Ref] = set()
+        self._retry_at = inf
+        self.outdated: dict[PodKey, None] = {}
+        """The pods whose `top` has changed. The caller applies `with_top` to them."""
+
+    def with_top(self, pod: Pod, now: float) -> Pod:
+        """Give a pod its topmost controller, as far as that is known. Call this before the pod is stored."""
+        if not (pod.claims and pod.owner) or TEMPLATE_HASH in pod.labels:
+            return pod
+        if now >= self._retry_at:
+            self.wanted |= dict.fromkeys(sorted(self._failed))
+            self._failed, self._retry_at = set(), inf
+        if (chain := self._chains.get(key := (pod.meta.namespace, pod.owner))) is None:
+            kind, _, name = pod.owner.partition("/")
+            chain = self._chains[key] = _Chain(ref := Ref(kind, key[0], name), ref)
+            self._extend(chain, self._views.get)
+        chain.pods.add(pod.key)
+        return replace(pod, top=chain.top) if chain.top and chain.top != pod.top else pod
+
+    def follow(self, before: Pod | None, pod: Pod | None) -> None:
+        """Follow a pod that has changed. It may leave its chain, or be the next link of another."""
+        if before is None:
+            if pod is not None and self._open:
+                self.found([Ref("Pod", *pod.key)], self._views.get)
+        elif before.owner and (pod is None or pod.owner != before.owner):
+            if (chain := self._chains.get(key := (before.meta.namespace, before.owner))) is not None:
+                chain.pods.discard(before.key)
+                if not chain.pods:
+                    self._close(self._chains.pop(key))
+
+    def is_awaited(self, pod: Pod) -> bool:
+        """Whether a read may still show that a pod and others of its namespace are of one workload."""
+        if not self.wanted or not pod.owner.startswith("Replica") or TEMPLATE_HASH in pod.labels:
+            return False
+        return any(ref.namespace == pod.meta.namespace and ref.kind != "StatefulSet" for ref in self.wanted)
+
+    def found(self, refs: Iterable[Ref], view_of: Callable[[Ref], object]) -> None:
+        """Extend the chains that end at these objects."""
+        for ref in refs:
+            self.wanted.pop(ref, None)
+            self._failed.discard(ref)
+            for chain in self._open.pop(ref, ()):
+                self._extend(chain, view_of)
+
+    def failed(self, statuses: Mapping[Ref, int], now: float) -> None:
+        """Stop waiting for objects that were not read."""
+        for ref in statuses.keys() & self.wanted.keys():
+            del self.wanted[ref]
+            if statuses[ref] not in _FINAL:
+                self._failed.add(ref)
+                self._retry_at = min(self._retry_at, now + RETRY)
+
+    def _extend(self, chain: _Chain, view_of: Callable[[Ref], object]) -> None:
+        while chain.links < _LONGEST and ((ref := chain.last).kind in _FOLLOWED or ref.kind == "Pod"):
+            if ref.kind == "Pod" and (pod := self._pods.get(ref[1:])) is not None:
+                owner = top_of(pod)
+            elif isinstance(view := view_of(ref), Controller):
+                owner = view.owner
+            else:
+                self._open.setdefault(ref, []).append(chain)
+                if ref.kind != "Pod":
+                    self.wanted[ref] = None
+                break
+            if owner is None:
+                break
+            chain.last, chain.links = owner, chain.links + 1
+        kind, _, name = chain.last
+        if chain.last != chain.first and kind != "Pod" and chain.top != (top := f"{kind}/{name}"):
+            chain.top = top
+            self.outdated |= dict.fromkeys(sorted(chain.pods))
+
+    def _close(self, chain: _Chain) -> None:
+        if chain in (others := self._open.get(chain.last, [])):
+            others.remove(chain)
+            if not others:
+                del self._open[chain.last]
+                self.wanted.pop(chain.last, None)
+                self._failed.discard(chain.last)
