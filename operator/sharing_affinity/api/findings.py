@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, StrEnum
 from typing import Final, NamedTuple
 
@@ -84,8 +84,7 @@ class Cause(Enum):
     )
     CLAIM_OVER_QUOTA = (
         "a ResourceQuota refuses the claim from ResourceClaimTemplate {template} ({problem})",
-        "raise the quota, or wait until other claims of the namespace are gone; the next attempt can take "
-        "minutes",
+        "raise the quota, or free other claims of the namespace; the next attempt can take minutes",
         Actor.ADMINISTRATOR,
     )
     CLAIM_REFUSED = (
@@ -486,6 +485,17 @@ class Cause(Enum):
         "give such jobs a ResourceFlavor without a Topology, because Kueue does not look at devices",
         Actor.ADMINISTRATOR,
     )
+    # A cordon that keeps the pod from running. These stand beside the reasons of the nodes, too.
+    CORDONED_NODE = (
+        "node {node} is cordoned, and would serve the pod",
+        "run `kubectl uncordon {node}` if its maintenance is over",
+        Actor.ADMINISTRATOR,
+    )
+    CORDONED_DEVICES = (
+        "the cordoned device(s) {devices} would serve the pod",
+        "run `kubectl sharing-affinity uncordon device {device}` if the maintenance is over",
+        Actor.ADMINISTRATOR,
+    )
     # A device, or all devices of a node.
     NO_KEYS = (
         "claim has no value for sharing affinity key {keys}",
@@ -607,7 +617,7 @@ class Cause(Enum):
     )
     ORDINARY_CLAIMS = (
         "node(s) where other claims of the pod cannot be allocated ({claims})",
-        "wait until devices for them are free on a node that has both",
+        "add devices for them to a node that has both, unless their holders are about to end",
         Actor.NOBODY,
     )
     # A node.
@@ -633,7 +643,7 @@ class Cause(Enum):
     )
     CLAIM_ELSEWHERE = (
         "node(s) where claim {claim} of the pod is not available",
-        "wait until that claim is released, or use a claim template",
+        "use a claim template, unless the other pods of that claim are about to end",
         Actor.OWNER,
     )
     NODE_AFFINITY = (
@@ -680,23 +690,23 @@ class Cause(Enum):
     )
     VOLUME_IN_USE = (
         "node(s) unavailable because another pod uses a ReadWriteOncePod volume of this pod",
-        "wait until that pod is gone",
+        "use another volume, unless that pod is about to end",
         Actor.OWNER,
     )
     DISK_IN_USE = (
         "node(s) had no available disk",
-        "wait until the other pod with this disk is gone",
+        "use another disk, unless the other pod with this disk is about to end",
         Actor.OWNER,
     )
     POD_AFFINITY = ("node(s) didn't match pod affinity rules", "check the pod's affinity", Actor.OWNER)
     POD_ANTI_AFFINITY = (
         "node(s) didn't match pod anti-affinity rules",
-        "wait until these pods are gone, or add nodes",
+        "add nodes, unless these pods are about to end",
         Actor.OWNER,
     )
     EXISTING_ANTI_AFFINITY = (
         "node(s) didn't satisfy existing pods anti-affinity rules",
-        "wait until these pods are gone, or add nodes",
+        "add nodes, unless these pods are about to end",
         Actor.OWNER,
     )
     SPREAD_LABEL = (
@@ -716,7 +726,7 @@ class Cause(Enum):
     )
     SHARED_ELSEWHERE = (
         "node(s) other than that of a pod that shares a claim",
-        "wait until that pod is gone, or use a claim template",
+        "use a claim template, unless that pod is about to end",
         Actor.OWNER,
     )
     REFUSED_BEFORE = (
@@ -757,6 +767,29 @@ _RANK: Final[Mapping[Cause, int]] = {cause: rank for rank, cause in enumerate(Ca
 CORRECTABLE: Final = (Cause.NO_KEYS, Cause.REQUEST_POLICY, Cause.TOO_LARGE, Cause.TOGETHER)
 """The causes whose advice a `Correction` replaces."""
 
+_STAY: Final = "the holders do not end by themselves, so "
+_FREE_ONE: Final = "add devices, or free one; `kubectl sharing-affinity capacity` says whether a drain can"
+_NO_ROOM: Final = "the pods on the nodes do not end by themselves, so add a node with matching devices"
+_WITHOUT_WAITING: Final[Mapping[Cause, str]] = {
+    **dict.fromkeys(
+        (Cause.LOCKED, Cause.CLOSED, Cause.IN_USE, Cause.TOGETHER, Cause.AWAITS_HOLDERS, Cause.ALSO_FULL),
+        _STAY + _FREE_ONE,
+    ),
+    **dict.fromkeys(
+        (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS, Cause.HOST_PORTS, Cause.VOLUME_LIMIT), _NO_ROOM
+    ),
+    **dict.fromkeys((Cause.WITHDRAWN, Cause.WITHDRAWN_DEVICE), _STAY + "add devices"),
+    Cause.NO_CAPACITY: _STAY + "ask for less, or add devices",
+    Cause.UNKNOWN_LOCK: _STAY
+    + "add devices, or delete their pods; `kubectl sharing-affinity locks` lists them",
+    Cause.GANG_WITHOUT_ROOM: "the pods in the way do not end by themselves, so add nodes or devices",
+    Cause.BUDGET_IN_THE_WAY: _STAY + "add devices, or let the budget allow more disruptions",
+    Cause.GROUP_IN_THE_WAY: _STAY + "add devices, or delete the pods of the group",
+    Cause.COULD_CLOSE: "its holders do not end by themselves; with --lock-preemption=close, the pod gets the "
+    "device once they are stopped",
+}
+"""The advice in place of waiting, if the pods in the way do not end by themselves."""
+
 
 @dataclass(frozen=True, slots=True)
 class Finding:
@@ -765,13 +798,24 @@ class Finding:
     cause: Cause
     names: tuple[tuple[str, str], ...] = ()
     values: str = ""
+    lasting: bool = False
+    """Whether the pods in the way do not end by themselves."""
 
     def __str__(self) -> str:
         return self.cause.text.format(**dict(self.names))
 
     @property
     def advice(self) -> str:
-        return self.cause.advice.format(**dict(self.names))
+        advice = _WITHOUT_WAITING[self.cause] if self.lasting else self.cause.advice
+        return advice.format(**dict(self.names))
+
+    @property
+    def actor(self) -> Actor:
+        return Actor.ADMINISTRATOR if self.lasting else self.cause.actor
+
+    def lasts(self, lasting: bool) -> Finding:
+        """Return the finding with advice that needs no waiting, if the pods in the way are ``lasting``."""
+        return replace(self, lasting=True) if lasting and self.cause in _WITHOUT_WAITING else self
 
     @property
     def sentence(self) -> str:
@@ -791,7 +835,13 @@ def sentences(*texts: str) -> str:
 
 
 def fold(
-    total: int, counts: Mapping[Finding, int], *, advise: bool = True, corrections: Sequence[Correction] = ()
+    total: int,
+    counts: Mapping[Finding, int],
+    *,
+    advise: bool = True,
+    corrections: Sequence[Correction] = (),
+    lasting: bool = False,
+    cordon: Finding | None = None,
 ) -> str:
     """A line like kube-scheduler's: the number of nodes, how many of them have which problem, and the
     advice."""
@@ -809,10 +859,13 @@ def fold(
     first = min(counts, key=lambda finding: _RANK[finding.cause])
     advice = [correction.text for correction in corrections]
     if first.cause not in CORRECTABLE or all(correction.passing for correction in corrections):
-        advice.append(first.advice)
+        advice.append(first.lasts(lasting).advice)
     if first.cause is not Cause.NODE_DOWN and Cause.NODE_DOWN() in counts:
         advice.insert(0, Cause.NODE_DOWN.advice)
-    listed = cut(listed, _BEFORE_CORRECTIONS) if corrections else listed
+    if cordon is not None:
+        general = Cause.UNSCHEDULABLE.advice, Cause.DEVICE_TAINT.advice
+        advice = [cordon.sentence, *(text for text in advice if text not in general)]
+    listed = cut(listed, _BEFORE_CORRECTIONS) if corrections or cordon else listed
     return f"0/{total} nodes are available: {listed}. {sentences(*advice)}"
 
 

@@ -44,6 +44,10 @@ def _reserved_for_guard(placed: Placed) -> Placed:
     return replace(placed, writes=tuple(replace(write, reserved_for=GUARD_ENTRY) for write in placed.writes))
 
 
+def _advice(refusal: Decision, finding: Finding) -> Finding:
+    return finding.lasts(isinstance(refusal, Unplaced) and refusal.lasting)
+
+
 def _lock_limit(refusal: Unplaced | NotServed, group: str) -> Finding | None:
     """If a member was refused for the lock limit, no further node or device would help the gang."""
     for reason in refusal.diagnosis.counts() if isinstance(refusal, Unplaced) else ():
@@ -85,7 +89,9 @@ class Gangs:
             finding = Cause.GANG_WITHOUT_ROOM(group=pod.group, needed=needed, fitting=fitting)
             passing = (d for d in failed if d.reason in (Reason.EXTRACTION_PENDING, Reason.WAITING))
             full = (
-                replace(d, finding=_lock_limit(d, pod.group) or finding) for d in failed if depends_on_gang(d)
+                replace(d, finding=_lock_limit(d, pod.group) or _advice(d, finding))
+                for d in failed
+                if depends_on_gang(d)
             )
             plan.refusal = replace(
                 next(passing, None) or next(full, None) or Unplaced(Reason.NO_NODE, finding),

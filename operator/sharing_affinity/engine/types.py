@@ -276,6 +276,10 @@ class Diagnosis:
     nodes: tuple[NodeVerdict, ...] = ()
     total_nodes: int = 0
     rest: tuple[tuple[Finding, int], ...] = ()
+    lasting: bool = False
+    """Whether waiting does not help, because the pods in the way do not end by themselves."""
+    cordon: Finding | None = None
+    """A cordoned node or device that would serve the pod."""
 
     def counts(self) -> Counter[Finding]:
         """Nodes by reason."""
@@ -309,6 +313,11 @@ class Unplaced:
     """What the pod's owner can change in its claims."""
 
     @property
+    def lasting(self) -> bool:
+        """Whether the pods in the way neither end by themselves, nor are ended by the operator."""
+        return self.diagnosis.lasting and (self.outlook is None or self.outlook.lasting)
+
+    @property
     def message(self) -> str:
         """The text for an Event on the pod; empty if there is nothing to report yet."""
         if self.finding is not None and self.corrections:
@@ -316,10 +325,20 @@ class Unplaced:
             advice = (*(correction.text for correction in self.corrections), f"{who} {self.finding.advice}")
             return f"{self.finding}. {sentences(*advice)}"
         if self.finding is not None:
-            return self.finding.sentence
+            cordon = self.diagnosis.cordon
+            return (
+                f"{self.finding.sentence}. {sentences(cordon.sentence)}" if cordon else self.finding.sentence
+            )
         if self.reason is Reason.NO_NODE:
             total, counts = self.diagnosis.total_nodes, self.diagnosis.counts()
-            nodes = fold(total, counts, advise=self.stall is None, corrections=self.corrections)
+            nodes = fold(
+                total,
+                counts,
+                advise=self.stall is None,
+                corrections=self.corrections,
+                lasting=self.lasting,
+                cordon=self.diagnosis.cordon,
+            )
             if self.stall is not None:
                 return f"{self.stall.sentence}. {nodes}"
             # First, because long messages are cut.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from sharing_affinity.api import Pod
@@ -124,15 +125,14 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
         content["requests"] = [
             missing_keys.as_json(found) for found in offline.claim_keys(simulation.engine, key)
         ]
-        content["rest"] = [
-            {**finding_fields(reason), "nodes": count} for reason, count in decision.diagnosis.rest
-        ]
+        fields = partial(finding_fields, lasting=decision.lasting)
+        content["rest"] = [{**fields(reason), "nodes": count} for reason, count in decision.diagnosis.rest]
         content["nodes"] = [
             {
                 "node": node.node,
-                **finding_fields(node.reason),
+                **fields(node.reason),
                 "devices": [
-                    {"driver": d.driver, "pool": d.pool, "device": d.device, **finding_fields(d.reason)}
+                    {"driver": d.driver, "pool": d.pool, "device": d.device, **fields(d.reason)}
                     for d in node.devices
                 ],
             }
@@ -151,6 +151,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             content.update(stuckHolders=finding_fields(stuck[0]), stuck=stuck[1])
         if decision.stall is not None:
             return content | {"rollout": finding_fields(decision.stall)}
+        if decision.diagnosis.cordon is not None:
+            content["cordon"] = finding_fields(decision.diagnosis.cordon)
         plan = None
         if decision.outlook is not None:
             # There is no plan if unbound pods give way.
@@ -212,13 +214,14 @@ def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
     return ""
 
 
-def finding_fields(finding: Finding) -> dict[str, Any]:
+def finding_fields(finding: Finding, lasting: bool = False) -> dict[str, Any]:
     """A reason as fields. Whoever may read the claim may see its values."""
+    finding = finding.lasts(lasting)
     return {
         "reason": str(finding),
         "values": finding.values,
         "cause": finding.cause.name,
         "names": dict(finding.names),
         "advice": finding.advice,
-        "actor": finding.cause.actor.value,
+        "actor": finding.actor.value,
     }

@@ -17,6 +17,7 @@ _HOLDERS: Final = "neverStartedHolders"
 _STUCK: Final = "stuckHolders"
 _DEVICES: Final = 10
 """Rows of devices for a group of pods, except with ``-o wide``."""
+_CORDON: Final = "cordon"
 
 
 def show_groups(content: Mapping[str, Any], wide: bool) -> None:
@@ -80,6 +81,10 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
     if "hidden" in content:  # it has better advice
         reasons = [entry for entry in reasons if entry["cause"] != "NODE_AFFINITY"]
+    if _CORDON in content:  # it has better advice
+        reasons = [entry for entry in reasons if entry["cause"] != "UNSCHEDULABLE"]
+    if "outlook" in content:  # the pod waits for its own devices, and no longer for any device
+        reasons = [entry for entry in reasons if Cause[entry["cause"]].actor is not Actor.NOBODY]
     reasons = [finding, *reasons] if finding else reasons
     corrections = dict.fromkeys((Actor.OWNER.value, text) for text in content.get("corrections", ()))
     if corrections:
@@ -93,13 +98,14 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         formats.table("Reserved devices", ("DEVICE", "REASON"), reserved)
     plans.show([content])
     if "outlook" in content:
-        # The pod waits for its own devices, and no longer for any device.
-        advice = {_with_reason(content["outlook"]): None} | {a: None for a in advice if a[0] != "nobody"}
+        advice = {_with_reason(content["outlook"]): None} | advice
     if any(one["for"]["kind"] != "Pod" for one in content.get("reservations", ())):
         advice = {("nobody", "what is reserved for a workload goes to that workload first"): None} | advice
     if _HOLDERS in content:
         advice = {_with_reason(content[_HOLDERS]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
+    if _CORDON in content:
+        advice = {_with_reason(content[_CORDON]): None} | advice
     if "rollout" in content:  # nothing else helps
         advice = {_with_reason(content["rollout"]): None}
     if _STUCK in content:  # it has better advice

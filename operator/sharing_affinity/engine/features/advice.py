@@ -14,12 +14,14 @@ from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon
+from sharing_affinity.engine.features.preemption.outlook import stay_held
 from sharing_affinity.engine.features.preemption.planner import NODES, Option, Planner
 from sharing_affinity.engine.features.preemption.plans import Plan
 from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.lasting import outlast
 from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
@@ -47,7 +49,8 @@ def _group_against_evictions(
     if member is None or any(pod.priority >= waiter.priority for pod in pods):
         return None
     names = ", ".join("/".join(device[1:]) for device in devices)
-    return Cause.GROUP_IN_THE_WAY(devices=names, group=f"{member.meta.namespace}/{member.group}")
+    group = f"{member.meta.namespace}/{member.group}"
+    return Cause.GROUP_IN_THE_WAY(devices=names, group=group).lasts(outlast(state, pods))
 
 
 def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
@@ -62,7 +65,7 @@ def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | N
     return Cause.BUDGET_IN_THE_WAY(
         situation=Cause.COULD_REPACK(device="/".join(wished.devices[0][1:]), victims=len(wished.moves)),
         budget=f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}",
-    )
+    ).lasts(outlast(attempt.state, wished.victims))
 
 
 class _AnyMoves(Repacker):
@@ -99,7 +102,8 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         wished = planner.to_evict(_Unlimited(state)) if mode == LockPreemption.EVICT else None
         if wished and (budget := Allowance.beside_plans(plans, None).obstacle(wished.victims)):
             name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
-            return Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
+            guarded = Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
+            return guarded.lasts(outlast(state, wished.victims))
         devices = own.content.devices if own else closing.devices if closing else ()
         if mode == LockPreemption.EVICT and (group := _group_against_evictions(state, pod, devices)):
             return group
@@ -111,7 +115,11 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     unplanned = closing and pod.key not in plans.by_pod
     if unplanned and (spread := _spread_out(state, planner, repacker)):
         return spread
-    return Cause.COULD_CLOSE(device=_first(closing)) if closing and mode == LockPreemption.OFF else None
+    if not closing or mode != LockPreemption.OFF:
+        return None
+    return Cause.COULD_CLOSE(device=_first(closing)).lasts(
+        stay_held(state, pod, closing.devices, planner.locks)
+    )
 
 
 def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanner:

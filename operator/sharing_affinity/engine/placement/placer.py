@@ -31,7 +31,9 @@ from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement import bind_order, hand_over, node_choice, refusal
 from sharing_affinity.engine.placement.attempt import Attempt, LiveAttempt
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.cordoned import to_uncordon
+from sharing_affinity.engine.placement.lasting import is_lasting
+from sharing_affinity.engine.placement.node_order import Choice, choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.reservations.table import Place
@@ -250,19 +252,23 @@ class Placer:
             # Errors were found above, except for pools on nodes that the pod could not use.
             return _author_error(abort.pool, pod_claims.ours[abort.claim], abort.cause)
         if winner is None:
-            return refusal.not_accepted(attempt) or Unplaced(
-                Reason.NO_NODE,
-                diagnosis=refusal.diagnose(attempt, choice, detail),
-                retry_at=attempt.retry_at(),
-                excluded=self._excluded(pod_claims),
-                hints=refusal.awaited(attempt),
-            )
+            return refusal.not_accepted(attempt) or self._refuse(attempt, choice, detail)
         if not winner.victims and (waiting := bind_order.wait(attempt, winner.node)):
             return waiting
         placed = self._placement(pod_claims, winner.solution, winner.node, now, new_uuid)
         if state.options.ranked:
             placed = replace(placed, ranking=node_choice.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
+
+    def _refuse(self, attempt: Attempt, choice: Choice, detail: int) -> Unplaced:
+        diagnosis = refusal.diagnose(attempt, choice, detail)
+        retry_at, awaited = attempt.retry_at(), refusal.awaited(attempt)
+        if detail:
+            lasting = is_lasting(self._state, diagnosis, awaited)
+            cordon = to_uncordon(attempt, diagnosis.nodes, detail)
+            diagnosis = replace(diagnosis, lasting=lasting, cordon=cordon)
+        excluded = self._excluded(attempt.pod_claims)
+        return Unplaced(Reason.NO_NODE, None, diagnosis, retry_at, excluded, hints=awaited)
 
     def _take_place(self, attempt: Attempt, places: Sequence[Place], new_uuid: Callable[[], str]) -> Decision:
         """Give a pod the place that is reserved for it."""

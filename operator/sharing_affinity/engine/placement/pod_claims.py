@@ -17,6 +17,7 @@ from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.api.lenient import lenient_claim
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
+from sharing_affinity.engine.placement.lasting import are_held_for_good
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches, NotReady, Signature, signature
@@ -219,7 +220,9 @@ class ClaimReader:
             if any(state.device_index.may_match(known, driver) for known in classes):
                 pools = [pool for pool in state.pool_cache.published_by(driver) if pool.affinity]
                 if held := sum(len(withdrawn.get(pool.id, ())) for pool in pools):
-                    return Cause.WITHDRAWN(request=request, driver=driver, devices=held)
+                    devices = ((*pool.id, name) for pool in pools for name in withdrawn.get(pool.id, ()))
+                    finding = Cause.WITHDRAWN(request=request, driver=driver, devices=held)
+                    return finding.lasts(are_held_for_good(state, devices))
                 for pool in (pool for pool in pools if not pool.listed and not pool.usable):
                     return Cause.NO_DEVICES(driver=driver, pool=pool.name, problem=pool.message)
                 if gone := min((name for owner, name in withdrawn if owner == driver), default=""):

@@ -113,6 +113,7 @@ class ClusterState:
         self.live_pods = self._pods.live_pods
         self.waiting_pods = self._pods.waiting_pods
         self.tied_to = self._pods.tied_to
+        self.ending_on = self._pods.ending_on
         self.pinned_node = self._pods.pinned_node
         self.pinned_if_whole = self._pods.pinned_if_whole
 

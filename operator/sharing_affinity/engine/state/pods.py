@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import fields, replace
 from operator import attrgetter
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import (
     Claim,
@@ -69,6 +69,8 @@ class PodTracker:
         self.marked: dict[PodKey, None] = {}
         """Pods with a mark for waking. `pods` has them without the mark."""
         self.terminating: dict[PodKey, None] = {}
+        self.ending_on: dict[str, set[PodKey]] = {}
+        """The unfinished pods of each node that end by themselves, or have begun to end."""
         self._expected: dict[PodKey, str] = {}
         """The pods for which holders are evicted, with their nodes."""
         self.wishes = Wishes(weakly(self._with_open_claims))
@@ -97,6 +99,8 @@ class PodTracker:
                 # Its last answer was about a pod that was not scheduled, and must not delay a repair.
                 self.pending.drop(pod.key)
             self._note_missing(pod, now)
+            if pod.ends_by_itself or pod.meta.deleting:
+                self._note_ending(pod, gone=pod.finished)
         elif before is None or not _same_request(before, pod):
             self._put_or_drop(pod)
         given: set[Hint] = set()
@@ -113,6 +117,12 @@ class PodTracker:
         if pod.node_name and (before is None or not before.node_name or before.labels != pod.labels):
             given |= _moved(pod)
         return changes | Changes(frozenset(given))
+
+    def _note_ending(self, pod: Pod, *, gone: bool) -> None:
+        if gone:
+            _discard(self.ending_on, pod.node_name, pod.key)
+        else:
+            self.ending_on.setdefault(pod.node_name, set()).add(pod.key)
 
     def replace_view(self, pod: Pod) -> None:
         """Store a view that differs only in the pod's workload."""
@@ -151,6 +161,8 @@ class PodTracker:
         self.bare.pop(pod.key, None)
         self._queued.pop(pod.key, None)
         self.terminating.pop(pod.key, None)
+        if pod.node_name in self.ending_on:
+            self._note_ending(pod, gone=True)
         self.asleep.pop(pod.key, None)
         self.marked.pop(pod.key, None)
         given = self._follow_tie(pod, _tie(pod), now, gone=True)
@@ -418,11 +430,11 @@ def _sleeps(pod: Pod) -> bool:
     return refused and pod.preempts and not pod.nominated_node and not pod.meta.deleting
 
 
-def _discard(pods: dict[ClaimKey, set[PodKey]], claim: ClaimKey, pod: PodKey) -> None:
-    here = pods.get(claim, set())
+def _discard(pods: dict[Any, set[PodKey]], group: object, pod: PodKey) -> None:
+    here = pods.get(group, set())
     here.discard(pod)
     if not here:
-        pods.pop(claim, None)
+        pods.pop(group, None)
 
 
 _NOT_REQUESTED: Final = ("meta", "scheduled", "refusal", "plan", "told", "ready")

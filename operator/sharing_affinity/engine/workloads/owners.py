@@ -68,7 +68,8 @@ class Owners:
             if pod is not None and self._open:
                 self.found([Ref("Pod", *pod.key)], self._views.get)
         elif before.owner and (pod is None or pod.owner != before.owner):
-            if (chain := self._chains.get(key := (before.meta.namespace, before.owner))) is not None:
+            key = before.meta.namespace, before.owner
+            if (chain := self._chains.get(key)) is not None:
                 chain.pods.discard(before.key)
                 if not chain.pods:
                     self._close(self._chains.pop(key))

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Container, Iterable
 
-from sharing_affinity.api import Pod
+from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.plans import Plan, device_names
+from sharing_affinity.engine.placement.lasting import outlast
 from sharing_affinity.engine.reservations.view import View, expires
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import LockPreemption, Preempting
+from sharing_affinity.locks import DeviceId
 
 
 def describe(state: ClusterState, plan: Plan) -> Preempting:
@@ -39,6 +41,7 @@ def outlook(state: ClusterState, plan: Plan, now: float) -> Finding:
         progress = Cause.AWAITS_VICTIMS(devices=devices, victims=len(found.victims))
     else:
         progress = Cause.AWAITS_HOLDERS(devices=devices, holders=found.holders)
+        progress = progress.lasts(stay_held(state, plan.waiter, found.devices, plan.locks))
         if state.options.lock_preemption == LockPreemption.EVICT and plan.waiter.preempts:
             victims = [
                 holder.victim_for(plan.waiter)
@@ -46,10 +49,26 @@ def outlook(state: ClusterState, plan: Plan, now: float) -> Finding:
                 if not holder.ending
             ]
             if all(victims) and (budget := budget_against(state, [*filter(None, victims)], plan.waiter)):
-                return Cause.BUDGET_IN_THE_WAY(situation=progress, budget=budget)
+                return Cause.BUDGET_IN_THE_WAY(situation=progress, budget=budget).lasts(progress.lasting)
     if plan.preempted:
-        return Cause.ALSO_FULL(situation=progress, victims=len(plan.preempted), problem=plan.shortage)
+        full = Cause.ALSO_FULL(situation=progress, victims=len(plan.preempted), problem=plan.shortage)
+        return full.lasts(progress.lasting)
     return progress
+
+
+def stay_held(
+    state: ClusterState, waiter: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
+) -> bool:
+    """Check whether one of these devices stays held until somebody stops a pod.
+
+    On a device with one of the waiter's ``locks``, the end of any holder may leave enough.
+    """
+    for device in devices:
+        others = ([pod for pod in one.pods if pod.key != waiter.key] for one in holders_of(state, [device]))
+        stays = [outlast(state, pods) for pods in others]
+        if any(stays) and (all(stays) or (device[0], state.ledger.occupancy(device).keys) not in locks):
+            return True
+    return False
 
 
 def budget_against(state: ClusterState, victims: Collection[Pod], waiter: Pod) -> str:

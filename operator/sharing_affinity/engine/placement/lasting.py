@@ -1,0 +1,93 @@
+"""Finds out whether waiting can help a refused pod, or whether the pods in its way never end by themselves.
+
+A pod ends by itself if it is a Job's or the like, or has begun to end. The rollout of its workload may end it
+too. In doubt, waiting may help.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Actor, Cause
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import Diagnosis
+from sharing_affinity.engine.workloads.objects import service_of
+from sharing_affinity.locks import DeviceId, Hold
+
+_NEED_ALL: Final = frozenset({Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK, Cause.WITHDRAWN_DEVICE})
+"""All holders of the device have to end."""
+_CROWDED: Final = frozenset({Cause.INSUFFICIENT, Cause.TOO_MANY_PODS, Cause.HOST_PORTS, Cause.VOLUME_LIMIT})
+_SAMPLE: Final = 256
+"""Ending pods to examine on the nodes that have no verdict of their own."""
+
+
+def _may_end(state: ClusterState, pod: Pod) -> bool:
+    if pod.ends_by_itself or pod.meta.deleting or pod.finished:
+        return True
+    return (workload := service_of(pod)) is not None and state.workload_objects.has_revisions(workload)
+
+
+def _is_released(state: ClusterState, hold: Hold) -> bool:
+    keys = state.pods_of_claim.get((hold.namespace, hold.claim), ())
+    return all(_may_end(state, state.pods[key]) for key in keys)
+
+
+def _releases(state: ClusterState, device: DeviceId) -> Iterator[bool]:
+    return (_is_released(state, hold) for hold in state.ledger.occupancy(device).holds)
+
+
+def are_held_for_good(state: ClusterState, devices: Iterable[DeviceId]) -> bool:
+    """Check whether each of these devices has a holder that does not end by itself."""
+    return not any(all(_releases(state, device)) for device in devices)
+
+
+def outlast(state: ClusterState, pods: Iterable[Pod]) -> bool:
+    """Check whether one of these pods does not end by itself."""
+    return not all(_may_end(state, pod) for pod in pods)
+
+
+def is_lasting(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> bool:
+    """Check that pods are in the way, and that no node gets room by itself."""
+    are_pods_in_the_way = False
+    for verdict in diagnosis.nodes:
+        if (cause := verdict.reason.cause) in _CROWDED:
+            if verdict.node in state.ending_on:
+                return False
+            are_pods_in_the_way = True
+        elif not verdict.devices and cause.actor is Actor.NOBODY:
+            return False
+        for one in verdict.devices:
+            reason, device = one.reason.cause, (one.driver, one.pool, one.device)
+            if reason in _NEED_ALL:
+                if all(_releases(state, device)):
+                    return False
+                are_pods_in_the_way = True
+            elif reason is Cause.NO_CAPACITY or reason is cause is Cause.TOGETHER:
+                if any(releases := [*_releases(state, device)]):
+                    return False
+                are_pods_in_the_way |= bool(releases)
+            elif reason.actor is Actor.NOBODY and reason is not Cause.TOGETHER:
+                return False
+    others = {reason.cause for reason, _ in diagnosis.rest if reason.cause.actor is Actor.NOBODY}
+    if others == {Cause.CLOSED}:
+        return not _may_open_elsewhere(state, diagnosis, awaited)
+    return are_pods_in_the_way and not others
+
+
+def _may_open_elsewhere(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> bool:
+    """Check whether an ending pod on a node without a verdict leaves what the refused pod waits for."""
+    judged = {verdict.node for verdict in diagnosis.nodes}
+    keys = (key for node, keys in state.ending_on.items() if node not in judged for key in keys)
+    pods = (pod for key in keys if (pod := state.pods[key]).claims)
+    for claim in (claim for pod in islice(pods, _SAMPLE) for claim in state.claims_of(pod)):
+        for device in state.ledger.devices_of(claim.meta.uid):
+            if hints.shrunk(device[0], state.ledger.occupancy(device).keys) in awaited:
+                return True
+            if hints.unlocked(device[0]) in awaited and all(_releases(state, device)):
+                return True
+    return next(pods, None) is not None
