@@ -83,6 +83,14 @@ def _is_path(word: str) -> bool:
     return exists or word.endswith((".yaml", ".yml", ".json"))
 
 
+def of_other_kind(words: Sequence[str]) -> Target | None:
+    """Read ``rollout/web`` or ``rollout web`` as a controller of another project."""
+    parts = "/".join(words).split("/")
+    if len(parts) != 2 or not all(parts) or parts[0] in POD_WORDS or workload_kind(parts[0]):
+        return None
+    return Target(parts[0], "", parts[1])
+
+
 def parse(words: Sequence[str]) -> Target:
     """Raises `CommandError`. A single word without a slash is the name of a pod."""
     first, slash, name = words[0].partition("/") if words else ("", "", "")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sharing_affinity.cli import _explain_target
@@ -60,8 +61,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "target",
         nargs="*",
         metavar="KIND [NAME]",
-        help="a pod, deployment, statefulset, daemonset, replicaset, replicationcontroller, job or cronjob; "
-        "without a name, all pending pods with claims",
+        help="a pod, deployment, statefulset, daemonset, replicaset, replicationcontroller, job, cronjob, or "
+        "another project's controller, such as rollout; without a name, all pending pods with claims",
     )
     target.completer = _complete  # type: ignore[attr-defined]
     parser.add_argument(
@@ -123,11 +124,21 @@ def _question(target: Target, workload: Subject | None, args: argparse.Namespace
 
 def run(args: argparse.Namespace) -> int:
     """0: placed or placeable; 1: not; 2: not found, or bad files; 3: no access to the cluster."""
+    try:
+        return _run(_explain_target.parse(args.target), args)
+    except CommandError:
+        # In rollout/web, the first word is a namespace if that has such a pod.
+        if (other := _explain_target.of_other_kind(args.target)) is not None:
+            with suppress(CommandError):
+                return _run(other, args)
+        raise
+
+
+def _run(target: Target, args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _access
     from sharing_affinity.inspection import foresight, partial_view
     from sharing_affinity.inspection.explanation import finding_fields, is_fine
 
-    target = _explain_target.parse(args.target)
     if target.name and vars(args).get("selector"):
         raise CommandError("give either a name or a selector (-l), not both")
     if target.kind != "Pod" and args.all_namespaces:

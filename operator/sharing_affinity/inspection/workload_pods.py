@@ -45,15 +45,15 @@ class Subject:
     """Whether the caller may not get the workload."""
 
     def pods(self, simulation: Simulation) -> list[Pod]:
-        return [pod for pod in live_pods(simulation, self.ref.namespace) if self._owns(pod)]
+        return [pod for pod in live_pods(simulation, self.ref.namespace) if self._owns(simulation, pod)]
 
-    def _owns(self, pod: Pod) -> bool:
+    def _owns(self, simulation: Simulation, pod: Pod) -> bool:
         if (controller := controller_of(pod)) is None:
             return False
-        if self.ref in (controller, workload_of(pod)):
+        if self.ref in _owners(simulation, self.objects, pod):
             return True
         if controller in self.objects:
-            return _parent(self.objects[controller]) == (self.ref.kind, self.ref.name)
+            return False
         # A CronJob names its Jobs after the minute of their schedule.
         scheduled = re.fullmatch(r"(.+)-[0-9]{8,}", controller.name) if controller.kind == "Job" else None
         return scheduled is not None and self.ref == Ref("CronJob", controller.namespace, scheduled[1])
@@ -74,7 +74,7 @@ class Subject:
         ending = (
             p for p in simulation.every_pod.values() if p.key[0] == self.ref.namespace and p.meta.deleting
         )
-        if not pods and (count := sum(map(self._owns, ending))):
+        if not pods and (count := sum(self._owns(simulation, pod) for pod in ending)):
             return Lack(f"it has no new pods yet, and {count} old pod(s) are still ending")
         describe = f"kubectl describe {self.ref.kind.lower()} {self.ref.name} -n {self.ref.namespace}"
         advice = "see the warnings" if simulation.documents else f"see its Events with `{describe}`"
@@ -108,12 +108,16 @@ def in_files(simulation: Simulation, ref: Ref, namespace: str) -> Subject:
                 objects[Ref(raw["kind"], metadata.text("namespace") or namespace, metadata.text("name"))] = (
                     raw
                 )
-    return Subject(ref, objects)
+    return Subject(ref, objects) if ref.kind in _KINDS else _of_other_kind(simulation, ref, objects)
 
 
 async def in_cluster(client: Client, simulation: Simulation, ref: Ref) -> Subject:
     """Get the workload. For a CronJob, also get the Jobs: those that people start have any name."""
     objects: dict[Ref, JSON] = {}
+    if ref.kind not in _KINDS:
+        pods = live_pods(simulation, ref.namespace)
+        refs = {one for pod in pods for one in (controller_of(pod), workload_of(pod)) if one}
+        return _of_other_kind(simulation, ref, (await workloads.read(client, sorted(refs))).found)
     if ref.kind == CRON_JOBS.kind:
         controllers = filter(None, map(controller_of, live_pods(simulation, ref.namespace)))
         objects |= (await workloads.read(client, {one for one in controllers if one.kind == "Job"})).found
@@ -125,6 +129,30 @@ async def in_cluster(client: Client, simulation: Simulation, ref: Ref) -> Subjec
             raise
         return Subject(ref, objects, forbidden=True)
     return Subject(ref, objects | ({ref: raw} if raw else {}))
+
+
+def _of_other_kind(simulation: Simulation, typed: Ref, objects: Mapping[Ref, JSON]) -> Subject:
+    """Find another project's kind among the owners of pods. Raises `CommandError` if no pod has it."""
+    word = typed.kind.lower().partition(".")[0]
+    for pod in live_pods(simulation, typed.namespace):
+        for ref in _owners(simulation, objects, pod):
+            if ref.name == typed.name and word in (kind := ref.kind.lower(), f"{kind}s"):
+                return Subject(ref, objects)
+    raise CommandError(f'no pod in namespace "{typed.namespace}" belongs to {word} "{typed.name}"')
+
+
+def _owners(simulation: Simulation, objects: Mapping[Ref, JSON], pod: Pod) -> list[Ref]:
+    """List the controllers above a pod, as far as they are known."""
+    found = [*dict.fromkeys(filter(None, (controller_of(pod), workload_of(pod))))]
+    for ref in found:
+        above = None
+        if ref.kind == "Pod" and ref[1:] in simulation.every_pod:
+            above = controller_of(simulation.every_pod[ref[1:]])
+        elif ref in objects and (parent := _parent(objects[ref])):
+            above = Ref(parent[0], ref.namespace, parent[1])
+        if above is not None and above not in found:
+            found.append(above)
+    return found
 
 
 def _parent(raw: JSON) -> tuple[str, str] | None:

@@ -191,3 +191,39 @@ def test_a_selector_in_all_namespaces(cli):
     file = cluster(cli, *pods)
     assert names(cli.answer("explain", "-l", "app=web", "-A", "-f", file)) == [["web"], ["web"]]
     assert names(cli.answer("explain", "-l", "app=web", "-n", "two", "-f", file)) == [["web"]]
+
+
+@pytest.mark.parametrize(
+    ("words", "kind", "pods"),
+    [
+        (["rollout/web"], "Rollout", ["canary", "stable"]),
+        (["rollouts.argoproj.io", "web"], "Rollout", ["canary", "stable"]),
+        (["cloneset/web"], "CloneSet", ["clone"]),
+        (["jobset/web"], "JobSet", ["step"]),
+        (["leaderworkerset/web"], "LeaderWorkerSet", ["web-0", "web-0-0"]),
+    ],
+)
+def test_the_controller_of_another_project_is_found_by_the_owners_of_its_pods(cli, words, kind, pods):
+    def made(pod_name, kind, name, *owner):
+        controller = owned(workload(kind, name, "a", {"resourceClaims": []}), *owner)
+        return controller, owned(pod(pod_name, resourceClaims=[], **RUNS), kind, name, app=name)
+
+    file = cluster(
+        cli,
+        *made("stable", "ReplicaSet", "web-1", "Rollout", "web"),
+        *made("canary", "ReplicaSet", "web-2", "Rollout", "web"),
+        *made("other", "ReplicaSet", "api-1", "Rollout", "api"),
+        *made("web-0", "StatefulSet", "web", "LeaderWorkerSet", "web"),
+        *made("web-0-0", "StatefulSet", "web-0", "Pod", "web-0"),
+        *made("step", "Job", "web-a", "JobSet", "web"),
+        owned(pod("clone"), "CloneSet", "web"),
+    )
+    content = cli.answer("explain", *words, "-f", file)
+
+    assert content["workload"] == {"kind": kind, "namespace": "default", "name": "web"}
+    assert sorted(name for group in names(content) for name in group) == pods
+
+
+def test_a_word_that_is_neither_namespace_nor_kind_is_not_found(cli):
+    code, _, error = cli.run("explain", "rollout/web", "-f", cluster(cli, pod("web")))
+    assert (code, 'pod "web" not found in namespace "rollout"' in error) == (2, True)

@@ -67,7 +67,7 @@ def test_a_gang_without_room_leaves_the_devices_to_others():
     w = nics(group("a", 3), *members("a1", "a2", "a3"), o.claim("single", "S"), o.pod("single"))
     assert settle(w) == ["single"]
     explained = w.engine.explain(("default", "a1"), w.now)
-    assert explained.finding == Cause.GANG_WITHOUT_ROOM(group="a", needed=3, fitting=1)
+    assert explained.finding == Cause.GANG_WITHOUT_ROOM(group="a", needed=3, fitting=1).lasts(True)
     assert explained.diagnosis.nodes
     w.release("single")
     assert settle(w) == []
@@ -167,3 +167,15 @@ def test_new_members_of_a_refused_gang_share_one_plan(monkeypatch):
             w.engine.work(w.now, w.new_uuid)
             w.extract()
     assert 50 <= len(calls) <= 150
+
+
+@pytest.mark.parametrize(
+    ("policy", "advice"), [("Never", "wait until"), ("Always", "do not end by themselves")]
+)
+def test_a_gang_is_told_to_wait_only_for_holders_that_end(policy, advice):
+    w = nics(o.claim("holder", "other"), o.pod("holder", restartPolicy=policy))
+    assert settle(w) == ["holder"]
+    devices = len(w.engine.lock_table()[0].devices)
+    w.show(group("a", devices), *members(*(f"a{number}" for number in range(devices))))
+    finding = w.decide("a0").finding
+    assert (finding.cause, advice in finding.advice) == (Cause.GANG_WITHOUT_ROOM, True)
