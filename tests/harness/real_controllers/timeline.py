@@ -22,7 +22,7 @@ from harness.real_controllers.record import (
 _OTHER_HISTORIES = re.compile(
     r"0/\d+ nodes are available: |(, )?\d+ node.s. (didn't match Pod's node [a-z/]+|were unschedulable)"
 )
-_ADVICE = re.compile(r"\. (Wait until|For details) .*")
+_ADVICE = re.compile(r"\. (Wait until|The holders do not|For details) .*")
 
 
 def timeline(record):

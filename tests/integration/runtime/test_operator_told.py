@@ -26,7 +26,7 @@ def test_a_pending_pod_has_a_condition_until_it_is_placed(operator: Process, sit
     assert found["status"] == "False"
     assert found["reason"] == Reason.NO_NODE
     assert "locked to other values of sharing affinity key subnet" in found["message"]
-    assert "Wait until a device is free or locked to the same values" in found["message"]
+    assert "The holders do not end by themselves, so add devices" in found["message"]
     assert site.condition_of("waits", "PodScheduled")
 
     # Another reason, the same condition since the same time.

@@ -120,7 +120,8 @@ def test_the_event_advises_no_wait_and_names_no_holder(subnet, stuck, blamed):
 
 
 def test_the_pod_is_told_to_wait_while_another_device_can_become_free():
-    world = two_devices("off")
+    world = Preempting("off", *o.equipped("node-a"))
+    assert (world.start("old", "A"), world.start("batch", "B", restartPolicy="Never")) == (["eth1"], ["eth2"])
     hang(world, "old", 300)
     world.start("waiter", "C")
     assert "Wait until a device is free" in world.answers["waiter"].message
