@@ -287,8 +287,9 @@ class ClusterState:
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before, self._pods_seen = self.pods.get(pod.key), now
-        pod = self._owners.with_top(counted_by(pod, self.options.kubernetes_version), now)
-        changes = self._pods.apply(pod, now)
+        if pod.claims:
+            pod = self._owners.with_top(pod, now)
+        changes = self._pods.apply(counted_by(pod, self.options.kubernetes_version), now)
         changes = self._pod_changed(before, self.pods[pod.key], changes, now)
         return changes | self._follow_owners(now) if self._owners.outdated else changes
 

@@ -70,7 +70,7 @@ class PodTracker:
         """Pods with a mark for waking. `pods` has them without the mark."""
         self.terminating: dict[PodKey, None] = {}
         self.ending_on: dict[str, set[PodKey]] = {}
-        """The unfinished pods of each node that end by themselves, or have begun to end."""
+        """The unfinished pods of each node that end by themselves (`Pod.ends`), or have begun to end."""
         self._expected: dict[PodKey, str] = {}
         """The pods for which holders are evicted, with their nodes."""
         self.wishes = Wishes(weakly(self._with_open_claims))
@@ -99,7 +99,7 @@ class PodTracker:
                 # Its last answer was about a pod that was not scheduled, and must not delay a repair.
                 self.pending.drop(pod.key)
             self._note_missing(pod, now)
-            if pod.ends_by_itself or pod.meta.deleting:
+            if pod.ends or pod.meta.deleting:
                 self._note_ending(pod, gone=pod.finished)
         elif before is None or not _same_request(before, pod):
             self._put_or_drop(pod)

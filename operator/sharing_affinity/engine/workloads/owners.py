@@ -49,8 +49,8 @@ class Owners:
         """The pods whose `top` has changed. The caller applies `with_top` to them."""
 
     def with_top(self, pod: Pod, now: float) -> Pod:
-        """Give a pod its topmost controller, as far as that is known. Call this before the pod is stored."""
-        if not (pod.claims and pod.owner) or TEMPLATE_HASH in pod.labels:
+        """Give a pod with claims its topmost controller, as far as that is known, before it is stored."""
+        if not pod.owner or TEMPLATE_HASH in pod.labels:
             return pod
         if now >= self._retry_at:
             self.wanted |= dict.fromkeys(sorted(self._failed))
