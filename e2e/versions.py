@@ -96,6 +96,8 @@ KARPENTER = Component("karpenter", GO_MODULES / "karpenter", "1.14.1", rename=((
 DRANET = Component("dranet", GO_MODULES / "dranet", "1.5.0")
 # Only long tests need Kueue. It does not compile with the libraries of 1.37, so it has those of 1.36.
 KUEUE = Component("kueue", GO_MODULES / "kueue", "0.17.8")
+# Only long tests need Argo Rollouts. It has the libraries of 1.36, so that it shares Go's cache with them.
+ARGO_ROLLOUTS = Component("argo-rollouts", GO_MODULES / "argo-rollouts", "1.10.0")
 KIND = Component("kind", GO_MODULES / "kind", "0.33.0")
 # The release's binaries for Linux and their SHA-256; its node images. The release has no image of the patch
 # versions above, and none of 1.38.

@@ -27,6 +27,7 @@ def prepare(stages: set[str]) -> None:
         build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
     if "long" in stages:
         build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER, versions.KUEUE)
+        build.ensure(versions.ARGO_ROLLOUTS)
     if local_nodes or "long" in stages:
         build.ensure(versions.DRANET)
     if local_nodes or "integration" in stages:
