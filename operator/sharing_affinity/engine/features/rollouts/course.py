@@ -180,7 +180,7 @@ class Courses:
         """The revision to which the workload rolls. Without its objects, that of the youngest waiting pod."""
         youngest = sorted(live, key=lambda pod: (waits(self._state, pod), pod.meta.created), reverse=True)
         one_each = {revision_of(pod): pod for pod in youngest}
-        label = top and top.revision_among(live)
+        label = top.revision_among(live) if top is not None else None
         for revision, pod in one_each.items():
             if top is not None and top.kind == "Deployment":
                 made_by = self._read(controller_of(pod))
