@@ -87,7 +87,7 @@ def test_nothing_is_closed_for_a_canary_that_waits_for_its_stable_pod(web):
     web.deploy("v2", "b", SURGE)
     canary = eventually("the canary", lambda: web.pods()["v2"])
     told = "no new pod of Rollout web fits beside its 1 old pod(s)"
-    eventually("the answer for the canary", lambda: told in web.condition_of(canary)["message"])
+    eventually("the answer for the canary", lambda: told in (web.condition_of(canary) or {})["message"])
     # The canary is older, so the device would be closed for it first.
     web.rival_closes_the_device()
     assert web.condition_of(canary, PREEMPTION) is None

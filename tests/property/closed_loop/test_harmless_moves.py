@@ -28,7 +28,8 @@ def ask_of(cluster, app="web"):
 
 
 def refuse_all(cluster):
-    """Decide on the new pods, but make no plan yet."""
+    """Decide on the new pods, but make no plan yet. The owners of their ReplicaSets are read."""
+    cluster.read()
     for _ in range(3):
         cluster.engine.work(cluster.now, cluster.new_uuid)
         cluster.extract()
@@ -243,8 +244,10 @@ def test_only_the_workloads_that_may_move_are_read_and_only_while_a_pod_waits():
     cluster.add_node("a")
     start(cluster, Ask("other", (Want("o"),)))
     cluster.wait(6 * TICK)
-    assert cluster.reads == []
-    start(cluster, WAITER)
+    # A ReplicaSet that no Deployment has named is read once, for its owner.
+    assert [ref.name for ref in cluster.reads] == ["web", "other"]
+    cluster.reads.clear()
+    start(cluster, WAITER._replace(controller="Deployment"))
     assert (outcome(cluster), {ref.name for ref in cluster.reads}) == ((1, []), {"web", "web-0"})
     cluster.reads.clear()
     cluster.wait(6 * TICK)
@@ -319,7 +322,7 @@ def broken(*_):
 
 def test_an_error_in_a_plan_ends_it_and_the_replica_still_returns(monkeypatch):
     cluster = pair(controller="StatefulSet", grace=25)
-    start(cluster, WAITER)
+    start(cluster, WAITER._replace(controller="Deployment"))
     cluster.cordon(TARGET)
     monkeypatch.setattr(Moving, "rehearse", broken)
     cluster.fail_over()
