@@ -375,6 +375,11 @@ class Cause(Enum):
         "run 'kubectl rollout resume deployment/{name}'",
         Actor.OWNER,
     )
+    UNREADY_ROLLOUT = (
+        "the rollout of {workload} removes further old pods only when its {pods} unready pod(s) are ready",
+        "if that takes too long, see `kubectl describe pod {pod}`",
+        Actor.OWNER,
+    )
     OWN_OLD_PODS = (
         "no new pod of {workload} fits beside its {pods} old pod(s), and the operator does not know when its "
         "rollout removes them",

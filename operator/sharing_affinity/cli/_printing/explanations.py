@@ -105,6 +105,7 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         advice = {_with_reason(content[_HOLDERS]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
     if _CORDON in content:
+        advice.pop((Actor.ADMINISTRATOR.value, Cause.DEVICE_TAINT.advice), None)
         advice = {_with_reason(content[_CORDON]): None} | advice
     if "rollout" in content:  # nothing else helps
         advice = {_with_reason(content["rollout"]): None}

@@ -2,7 +2,7 @@
 
 from harness import objects as o
 from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, full, nodes, recreate, remedies, unavailable
+from harness.rollouts import Rolling, annotate, full, nodes, recreate, remedies, unavailable
 
 from sharing_affinity.api.cordons import DeviceName, cordon_of
 
@@ -22,6 +22,17 @@ def test_as_few_nodes_as_needed_come_first():
     cordon_node(world, "s1")
     cordon_node(world, "s2")
     assert remedies(world) == ["uncordon node(s) s1", "add 1 clean device(s)", unavailable(3), recreate(3)]
+
+
+def test_what_works_without_the_annotation_comes_before_it():
+    world = full(2)
+    cordon_node(world, "s1")
+    cordon_node(world, "s2")
+    assert remedies(world)[0].startswith(f"{annotate('web')}uncordon node(s) s1")
+    world = full(2, each=2)
+    cordon_node(world, "s1")
+    expected = ["uncordon node(s) s1", "add 1 clean device(s)", annotate("web") + unavailable(2), recreate(4)]
+    assert remedies(world) == expected
 
 
 def test_a_device_on_a_cordoned_node_needs_both():

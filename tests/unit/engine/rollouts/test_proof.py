@@ -51,6 +51,18 @@ def test_the_members_behind_a_waiting_one_count_although_they_do_not_exist():
     assert remedies(world, "web-1") == ["add 2 clean device(s)"]
 
 
+def test_a_rollout_that_waits_for_its_own_unready_pods_names_one():
+    world = Rolling(*nodes("n1", "n2", slots="1"))
+    world.declare("Deployment", replicas=2, strategy=rolling(1, 1))
+    world.fill("a", n1=1)
+    assert world.replica("web-crashing", "b")
+    world.change(("default", "web-crashing"), "status", conditions=[{"type": "Ready", "status": "False"}])
+    assert not world.replica("web-new", "b")
+    assert remedies(world) is None
+    world.wait(world.engine.options.grace + 20)
+    assert remedies(world) == ["if that takes too long, see `kubectl describe pod web-crashing`"]
+
+
 def beside(owner, mode="off", priority=0, **spec):
     """The Deployment fills one device, and another pod locks the other."""
     world = Rolling(*nodes("n1", "n2"), mode=mode)

@@ -83,7 +83,7 @@ class Remedies:
             cheaper = yield from self._find(by_device=True)
             costs = (cheaper.devices, cheaper.down), (found.devices, found.down)
             if costs[0] != costs[1] and all(new <= old for new, old in zip(*costs, strict=True)):
-                return wording.advice(cheaper.remedies, lacking)
+                return wording.with_annotation(found.remedies, cheaper.remedies, lacking)
         return wording.advice(found.remedies)
 
     def _find(self, *, by_device: bool) -> Steps[_Found]:

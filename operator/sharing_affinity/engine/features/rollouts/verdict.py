@@ -63,7 +63,9 @@ class Verdict:
 
     def find(self) -> Steps[Finding | None]:
         with suppress(Abort, NodeError):
-            if self._waiters and not (self.own and self.own.course is Course.GOES_ON):
+            if self.own is not None and self.own.course is Course.GOES_ON:
+                return self._unready(self.own)
+            if self._waiters:
                 return (yield from self._finding())
         return None
 
@@ -198,6 +200,16 @@ class Verdict:
         return all_pods
 
     # --- what the workload is told without a verdict ---
+
+    def _unready(self, own: Rollout) -> Finding | None:
+        """Name the new pods that have long had their devices, and hold the rollout back."""
+        state, old = self._state, {pod.key for pod in (*own.old, *own.ending)}
+        pods = (pod for pod in state.workload_objects.pods_of(own.workload) if pod.key not in old)
+        late = self._now - state.options.grace
+        names = sorted(p.meta.name for p in pods if not p.ready and (parse_time(p.started) or inf) < late)
+        if not names or any(pod.key in state.reservations.by_waiter for pod in own.waiters):
+            return None
+        return Cause.UNREADY_ROLLOUT(workload=own.title, pods=len(names), pod=names[0])
 
     def _in_the_way(self, rollouts: Iterable[Rollout]) -> Steps[Rollout | None]:
         """Find a rollout of the namespace whose old pods keep the workload out.

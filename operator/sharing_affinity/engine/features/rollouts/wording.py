@@ -21,13 +21,17 @@ class Remedy(NamedTuple):
         return f"{self.text} (up to {self.down} replica(s) down)" if self.down else self.text
 
 
-def advice(remedies: Iterable[Remedy], annotated: Sequence[Rollout] = ()) -> str:
-    """List remedies, the least harmful first. Before any of them, ``annotated`` need the annotation."""
-    listed = ", or ".join(map(str, sorted(dict.fromkeys(remedies), key=lambda remedy: remedy.down)))
-    if not annotated:
-        return listed
-    first = f"annotate the pods of {titles(annotated)} with {DELETE_BY_DEVICE_ANNOTATION}=true"
-    return f"{first}; once they have a deletion cost, {listed}"
+def advice(remedies: Iterable[Remedy]) -> str:
+    """List remedies, the least harmful first."""
+    return ", or ".join(map(str, sorted(dict.fromkeys(remedies), key=lambda remedy: remedy.down)))
+
+
+def with_annotation(plain: Sequence[Remedy], remedies: Sequence[Remedy], rollouts: Sequence[Rollout]) -> str:
+    """List ``remedies``, which assume the annotation. Harmless ones that work without it come before it."""
+    first = [remedy for remedy in remedies if remedy in plain and not remedy.down]
+    annotate = f"annotate the pods of {titles(rollouts)} with {DELETE_BY_DEVICE_ANNOTATION}=true"
+    then = advice(remedy for remedy in remedies if remedy not in first)
+    return advice([*first, Remedy(f"{annotate}; once they have a deletion cost, {then}")])
 
 
 def titles(rollouts: Iterable[Rollout]) -> str:
