@@ -33,22 +33,28 @@ class PlanTurns:
         self._clock = clock
         self._planning, self._reviews = Budget(clock), Budget(clock)
         self._errors: list[Exception] = []
+        self._is_cut_short = False
+        """Whether the last turn of planning has used up its slice."""
         self.next_at = float("inf")
         """When to take a turn, also if nothing changes."""
 
     def take(self, engine: Engine, now: float) -> Review | None:
         """Plan and review, as far as either is due."""
         behind, review = engine.next_at() <= now, None
-        if now >= self._planning.due(BEHIND_SHARE if behind else PLANNING_SHARE):
+        planning_share = BEHIND_SHARE if behind else PLANNING_SHARE
+        if now >= self._planning.due(planning_share):
             until = self._clock() + SLICE
             plan = partial(engine.plan, more=lambda: self._clock() < until)
             self._planning.spend(now, partial(self._contained, plan))
+            self._is_cut_short = self._clock() >= until
         share = BEHIND_SHARE if behind else REVIEWS_SHARE
         if now >= self._reviews.due(share, REVIEWS):
             review = self._reviews.spend(now, partial(self._contained, engine.review_plans)) or Review()
             if self._errors:
                 review, self._errors = replace(review, errors=tuple(self._errors)), []
         self.next_at = self._reviews.due(share, REVIEWS) if engine.expects_plans() else float("inf")
+        if self._is_cut_short:
+            self.next_at = min(self.next_at, self._planning.due(planning_share))
         return review
 
     def _contained(self, work: Callable[[float], T], now: float) -> T | None:

@@ -1,20 +1,23 @@
 """A large rollout is rehearsed in short steps, which leave the state as it was."""
 
+from itertools import count
+
 import pytest
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes
 
 from sharing_affinity.engine.features.rollouts import rehearsal
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.runtime.plan_turns import REVIEWS, PlanTurns
 
 WAITER = ("default", "web-new")
 SPREAD = {"maxSkew": 9, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
 
 
-def full(count, **spec):
-    names = [f"n{number}" for number in range(count)]
+def full(size, **spec):
+    names = [f"n{number}" for number in range(size)]
     world = Rolling(*nodes(*names))
-    world.declare("Deployment", replicas=4 * count, strategy=rolling(1, 0))
+    world.declare("Deployment", replicas=4 * size, strategy=rolling(1, 0))
     world.fill("a", **dict.fromkeys(names, 4))
     assert not world.replica("web-new", "b", **spec)
     world.now += 3
@@ -36,6 +39,13 @@ def test_each_step_plays_few_pods(monkeypatch):
         one_step(world)
     world.run()
     assert "add 1 clean device(s), or set maxUnavailable to 4 " in world.answers["web-new"].stall.advice
+
+
+def test_a_rehearsal_goes_on_as_soon_as_its_share_of_the_time_allows():
+    world, ticks = full(30), count()
+    turns = PlanTurns(lambda: next(ticks) / 500)
+    turns.take(world.engine, world.now)
+    assert world.now < turns.next_at < world.now + REVIEWS
 
 
 @pytest.mark.parametrize("spec", [{}, {"topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}])

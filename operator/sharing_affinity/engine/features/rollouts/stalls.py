@@ -44,6 +44,11 @@ class _Observed:
     judging: Steps[None] | None = None
 
     @property
+    def turn(self) -> float:
+        """A first judgement has a head start on those that are only renewed."""
+        return self.look_at - AGAIN * (self.judged_at == -inf)
+
+    @property
     def pause(self) -> float:
         """Just after a change, a judgement may have counted on room that did not come."""
         is_early = self.finding is None and self.judged_at < self.changed_at + AGAIN
@@ -90,7 +95,7 @@ class Stalls:
     def review(self, now: float, more: Callable[[], bool]) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
         due = (entry for entry in self._observed.items() if entry[1].look_at <= now or entry[1].judging)
-        for workload, observed in sorted(due, key=lambda entry: entry[1].look_at):
+        for workload, observed in sorted(due, key=lambda entry: entry[1].turn):
             if not more():
                 return
             before, observed.look_at = observed.finding, now + SETTLE
