@@ -67,6 +67,10 @@ class Reservation:
         """Return the parts of a device that are reserved, unless the pod of the view outranks the owner."""
         return ()
 
+    def awaits_job_of(self, pod: Pod, now: float) -> bool:
+        """Check whether the owner is the controller of a pod's Job."""
+        return False
+
     def counts_for(self, view: View) -> bool:
         """Check whether the devices use up the lock limit for another pod of the owner's namespace."""
         return False

@@ -25,6 +25,7 @@ from sharing_affinity.api.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.reservations.exemptions import Exemption
 from sharing_affinity.engine.reservations.table import Place, Reservation, Table
+from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId, Hold, derive
@@ -73,6 +74,8 @@ class View:
 
     @cached_property
     def workload(self) -> Ref | None:
+        if job_of(self.pod):
+            return next((r.owner for r in self._of_namespace() if r.awaits_job_of(self.pod, self.now)), None)
         return service_of(self.pod)
 
     def own(self, device: DeviceId) -> Reservation | None:

@@ -60,6 +60,7 @@ from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
 from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey, PoolId
 from sharing_affinity.engine.workloads import objects
+from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.population import Population
@@ -297,6 +298,11 @@ class ClusterState:
         """Wake the refused pods: no plan was made for those whose workload was not known."""
         now = max(self._pods_seen, asked_at) if asked_at < inf else self._pods_seen
         self.note(self._follow_owners(now) | Changes(frozenset({hints.NODES})))
+        if namespaces := self.workload_objects.job_owners.discovered:
+            for pod in [self.pods[key] for key in self.pending if key[0] in namespaces]:
+                if job_of(pod) and not self.is_served(pod):
+                    self.pending.put(pod)  # it stops sharing a refusal with the pods of other Jobs
+            namespaces.clear()
 
     def _follow_owners(self, now: float) -> Changes:
         """Give pods the topmost controller that has become known. Their siblings may now join them."""
@@ -361,6 +367,7 @@ def _workload_route(known: objects.WorkloadObjects, kind: str, follow: Callable[
     def apply(view: objects.View, now: float) -> Changes:
         known.views[ref := Ref(kind, *view.meta.key)] = view
         known.owners.found([ref], known.views.get)
+        known.job_owners.found([view], now)
         return follow(now)
 
     def remove(key: tuple[str, str], _now: float) -> Changes:

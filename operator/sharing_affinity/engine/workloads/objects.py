@@ -8,9 +8,11 @@ observed like all others.
 from __future__ import annotations
 
 import heapq
+import weakref
 from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from itertools import islice
 from math import inf
 from typing import Any, Final, NamedTuple
@@ -28,6 +30,7 @@ from sharing_affinity.api.controllers import (
 )
 from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.workloads.job_owners import JobOwners
 from sharing_affinity.engine.workloads.owners import Owners
 
 KINDS: Final = (*VERSIONS, TEMPLATE)
@@ -55,7 +58,7 @@ def parse(raw: Mapping[str, Any]) -> View:
 
 
 class WorkloadObjects:
-    """``traced`` is called with the time of a read that `owners` has waited for."""
+    """``traced`` is called with the time of a read that may show which pods are siblings."""
 
     def __init__(self, pods: Mapping[PodKey, Pod], traced: Callable[[float], None] = lambda _: None) -> None:
         self._pods, self._traced = pods, traced
@@ -64,6 +67,7 @@ class WorkloadObjects:
         self._revisions: dict[Ref, Counter[Revision]] = {}
         self.views: dict[Ref, View] = {}
         self.owners = Owners(pods, self.views)
+        self.job_owners = JobOwners(self.views, partial(WorkloadObjects._job, weakref.proxy(self)))
         self.on_demand = False
         """Whether the caller reads what is wanted. Otherwise, what it has not shown does not exist."""
         self.wanted: dict[Ref, float] = {}
@@ -115,6 +119,13 @@ class WorkloadObjects:
         """A controller as far as it is known, and whether a read ``since`` a time has to be awaited."""
         view = self.views.get(ref)
         return view if isinstance(view, Controller) else None, self.on_demand and self.ask(ref, since)
+
+    def _job(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
+        """As `controller`, but a standby reads it too. After a failover, a deleted Job would be gone."""
+        view, is_awaited = self.controller(ref, since)
+        if is_awaited:
+            self.owners.wanted[ref] = None
+        return view, is_awaited
 
     def pods_of(self, workload: Ref) -> list[Pod]:
         """The pods of all revisions that have not finished."""
@@ -174,7 +185,8 @@ class WorkloadObjects:
         traced = [ref for ref in (*answers.found, *answers.failed) if ref in self.owners.wanted]
         self.owners.found([ref for ref in answers.found if ref in self.views], self.views.get)
         self.owners.failed({ref: answers.failed.get(ref, 0) for ref in traced}, asked_at)
-        if self.owners.outdated or any(ref.kind != "StatefulSet" for ref in traced):
+        has_owner = self.job_owners.found(map(self.views.get, answers.found), asked_at)
+        if has_owner or self.owners.outdated or any(ref.kind not in ("StatefulSet", "Job") for ref in traced):
             self._traced(asked_at)
 
 

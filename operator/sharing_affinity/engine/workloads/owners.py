@@ -78,7 +78,9 @@ class Owners:
         """Whether a read may still show that a pod and others of its namespace are of one workload."""
         if not self.wanted or not pod.owner.startswith("Replica") or TEMPLATE_HASH in pod.labels:
             return False
-        return any(ref.namespace == pod.meta.namespace and ref.kind != "StatefulSet" for ref in self.wanted)
+        return any(
+            ref.namespace == pod.meta.namespace and ref.kind.startswith("Replica") for ref in self.wanted
+        )
 
     def found(self, refs: Iterable[Ref], view_of: Callable[[Ref], object]) -> None:
         """Extend the chains that end at these objects."""
@@ -92,7 +94,7 @@ class Owners:
         """Stop waiting for objects that were not read."""
         for ref in statuses.keys() & self.wanted.keys():
             del self.wanted[ref]
-            if statuses[ref] not in _FINAL:
+            if statuses[ref] not in _FINAL and ref.kind in _FOLLOWED:
                 self._failed.add(ref)
                 self._retry_at = min(self._retry_at, now + RETRY)
 

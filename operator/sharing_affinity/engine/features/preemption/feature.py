@@ -18,6 +18,7 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Review, Unplaced
+from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import family_of
 
 
@@ -34,8 +35,11 @@ class Preemption(Feature):
         self._state.note(self.plans.take_over(now))
 
     def likeness(self, pod: Pod) -> Hashable:
-        """Closed devices are open to the replacements of a workload, and a back-off is one pod's own."""
-        return family_of(pod), pod.key if pod.meta.uid in self.plans.evicted else None
+        """Closed devices are open to the replacements of a workload, and a back-off is one pod's own.
+
+        Only the refusal of a Job's pod reads the Jobs of the holders, which may be its siblings.
+        """
+        return family_of(pod) or bool(job_of(pod)), pod.key if pod.meta.uid in self.plans.evicted else None
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         plan = None if refusal.stall else self.plans.by_pod.get(pod.key)

@@ -12,7 +12,9 @@ also open to:
 
 4. replacements for holders (:mod:`services`);
 5. older pods of the waiter's priority;
-6. younger pods of that priority, during the first minute, unless the device is empty.
+6. younger pods of that priority, during the first minute, unless the device is empty;
+7. pods whose Job has the same controller as the Job of a holder, if that holder was created before the end
+   of the first minute. Later ones admit nobody, or a controller of ever new Jobs would keep the device.
 
 Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
 """
@@ -37,6 +39,7 @@ from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Notice, PodKey, makes_plans
+from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.locks import DeviceId, Hold
 
 NEVER: Final = float("-inf")
@@ -127,7 +130,19 @@ class Plan(Reservation):
         early = (
             view.now < self.content.since + state.options.close_after and state.ledger.occupancy(device).holds
         )
-        return pod.priority < self.priority or (not early and rank(self.waiter) < rank(pod))
+        is_behind = pod.priority < self.priority or (not early and rank(self.waiter) < rank(pod))
+        return is_behind and not (job_of(pod) and self._has_sibling(pod, device, view.now))
+
+    def _has_sibling(self, pod: Pod, device: DeviceId, now: float) -> bool:
+        """Check rule 7. The pod's own Job is read only if the Job of a holder has such a controller."""
+        state, namespace = self.plans.state, pod.meta.namespace
+        owners, latest = state.workload_objects.job_owners, self.content.since + state.options.close_after
+        claims = (hold.claim for hold in state.ledger.occupancy(device).holds if hold.namespace == namespace)
+        holders = (state.pods[k] for claim in claims for k in state.pods_of_claim.get((namespace, claim), ()))
+        running = (one for one in holders if not (one.finished or one.meta.deleting))
+        found = {owners.of(one, now).ref for one in running if (parse_time(one.meta.created) or 0) <= latest}
+        found.discard(None)
+        return bool(found) and owners.of(pod, now).ref in found
 
     def counts_for(self, view: View) -> bool:
         outranks = bool(self.victims) and self.priority >= view.pod.priority

@@ -23,7 +23,7 @@ class Rollouts(Feature):
         self._backlog = Backlog(state)
         self.restarts, self.stalls = Restarts(state), Stalls(state, placer)
         self.costs = Costs(state)
-        self._watching_since = inf
+        self._job_owners, self._watching_since = state.workload_objects.job_owners, inf
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if now < self._watching_since:
@@ -43,8 +43,9 @@ class Rollouts(Feature):
 
     def likeness(self, pod: Pod) -> Hashable:
         """Set a workload apart if devices are reserved for it, or if its message may name a rollout."""
-        workload = service_of(pod)
-        rolls = workload is not None and self.stalls.is_concerned(workload)
+        if (workload := service_of(pod)) is None:
+            return self._job_owners.likeness(pod) if self._job_owners.namespaces else None
+        rolls = self.stalls.is_concerned(workload)
         return workload if rolls or workload in self.restarts.by_workload else None
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:

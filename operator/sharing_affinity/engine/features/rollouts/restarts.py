@@ -11,6 +11,8 @@
    after the pod has gone. Progress is a pod of the workload that ends or starts, or an ending pod of another
    workload on the device. So is a starting pod of a workload whose old pods have yet to leave the device.
 5. A namespace reserves no more devices than its lock limit allows.
+6. The pod of a Job reserves only for another project's controller of that Job, and not after a success. Until
+   the Job has been read, its shares are reserved in the name of the Job, for no pod.
 
 Every replica follows the pods, so a new leader has the same reservations. A new process has only those whose
 pods are still ending (:mod:`backlog`).
@@ -33,6 +35,8 @@ from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import RECHECK, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck
+from sharing_affinity.engine.types import Changes, PodKey
+from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import revision_of, service_of
 from sharing_affinity.engine.workloads.reader import RECENT
 from sharing_affinity.locks import DeviceId, Hold
@@ -79,6 +83,13 @@ class KeptDevice(Reservation):
         """When a pod last began to end or went, and when a share was last added."""
         self.left: dict[str, Share] = {}
         self._may_return = bool(pod.top) and owner.kind == "StatefulSet"
+        self.job_pod = pod if job_of(pod) else None
+        """The first of the old pods, if they are of Jobs."""
+
+    def awaits_job_of(self, pod: Pod, now: float) -> bool:
+        if self.job_pod is None or self.owner.kind == "Job":
+            return False
+        return self._state.workload_objects.job_owners.of(pod, now).ref == self.owner
 
     def until(self) -> float:
         return min(self.progress.until + KEPT_FOR + self.progress.min_ready, self.left_at + LONGEST)
@@ -98,6 +109,8 @@ class KeptDevice(Reservation):
         return cache[key]
 
     def _wants_pods(self, now: float) -> bool:
+        if self.job_pod is not None:
+            return True
         objects, workload = self._state.workload_objects, self.owner
         controller, is_outdated = objects.controller(workload, self.grown_at)
         objects.controller(workload, now - RECENT)
@@ -129,14 +142,15 @@ class KeptDevice(Reservation):
         if not (occupancy := ledger.occupancy(device)).holds or self.priority < view.pod.priority:
             return ()
         free = [share for uid, share in self._without_victims().items() if not ledger.devices_of(uid)]
-        taken = sum(map(self._is_unbound_successor, occupancy.holds))
+        taken = sum(self._is_unbound_successor(hold, view.now) for hold in occupancy.holds)
         holds = (hold for share in free[taken:] for hold in share.holds if hold.share_id)
         # The next pods may have the setting that the device has got since.
         return [replace(hold, uid=KEPT, keys=occupancy.keys) for hold in holds]
 
-    def _is_unbound_successor(self, hold: Hold) -> bool:
+    def _is_unbound_successor(self, hold: Hold, now: float) -> bool:
         keys = self._state.pods_of_claim.get((hold.namespace, hold.claim), ())
-        return any(not (pod := self._state.pods[k]).node_name and service_of(pod) == self.owner for k in keys)
+        pods = (pod for key in keys if not (pod := self._state.pods[key]).node_name)
+        return any(service_of(pod) == self.owner or self.awaits_job_of(pod, now) for pod in pods)
 
     def counts_for(self, view: View) -> bool:
         """A device that is also reserved for the pod's own workload counts only for a higher priority."""
@@ -150,6 +164,10 @@ class Restarts:
         self.by_workload: dict[Ref, dict[DeviceId, KeptDevice]] = {}
         self._progress: dict[Ref, Progress] = {}
         self._swept_at = -inf
+        self._unread: dict[Ref, Pod] = {}
+        """The Jobs in whose name shares are reserved, each with its last pod that has left."""
+        self._arrived: dict[PodKey, None] = {}
+        """The new pods that may be successors, as long as their Jobs are not read."""
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         """Follow a pod that has changed."""
@@ -159,22 +177,37 @@ class Restarts:
         if pod is None or not (pod.claims and pod.node_name):
             return
         if before is not None and before.top != pod.top and _ends(before):
-            self._forget(before)
+            self._forget(before, service_of(before))
             before = None
+        if self.by_workload and pod.phase == "Succeeded" and not (before and _ends(before)):
+            self._forget(pod, job_of(pod))
         if _ends(pod):
             if not (before and _ends(before)) and not self._is_given_up(pod, now):
                 overdue = min(parse_time(pod.meta.deletion_time) or now, now + pod.grace)
                 self._leave(pod, self._state.claims_of(pod), overdue, now)
-        elif self.by_workload and (workload := service_of(pod)) in self.by_workload:
+        elif self.by_workload and (workload := self._successor_of(pod, before, now)) in self.by_workload:
             is_new = not (before and before.node_name)
             if is_new or (before and pod.ready and not before.ready):
                 self._progress[workload].note(pod.meta.uid, now if pod.ready else now + STARTING, now)
             if is_new:
                 self._hand_on(pod, workload, now)
 
-    def _forget(self, pod: Pod) -> None:
-        """Release what an ending pod has reserved before its topmost controller was known."""
-        workload = service_of(pod)
+    def _successor_of(self, pod: Pod, before: Pod | None, now: float) -> Ref | None:
+        """Name the workload of a running pod. Its Job is read only if it may have got a kept share."""
+        if not job_of(pod) or (before and before.node_name and before.ready == pod.ready):
+            return service_of(pod)
+        if not any(kept.job_pod and kept.owner.kind != "Job" for kept in self._of_namespace(pod)):
+            return None
+        owner = self._state.workload_objects.job_owners.of(pod, now)
+        if owner.is_awaited and not (before and before.node_name):
+            self._arrived[pod.key] = None
+        return owner.ref
+
+    def _of_namespace(self, pod: Pod) -> list[KeptDevice]:
+        return [k for k in self._table.by_namespace.get(pod.meta.namespace, ()) if isinstance(k, KeptDevice)]
+
+    def _forget(self, pod: Pod, workload: Ref | None) -> None:
+        """Release what an ending pod has reserved before its topmost controller, or its end, was known."""
         for kept in [*self.by_workload.get(workload, {}).values()] if workload else ():
             kept.left = {uid: share for uid, share in kept.left.items() if share.pod_uid != pod.meta.uid}
             self._release([] if kept.left else [kept])
@@ -187,12 +220,59 @@ class Restarts:
     def releasing(self, claim: Claim, now: float) -> None:
         """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
         for key in self._state.pods_of_claim.get(claim.key, ()):
-            self._leave(self._state.pods[key], [claim], now, now)
+            self._leave(self._state.pods[key], [claim], now, now, is_release=True)
 
-    def _leave(self, pod: Pod, claims: Iterable[Claim], overdue: float, now: float) -> None:
-        if not (pod.claims and pod.node_name) or (workload := service_of(pod)) is None:
+    def _heir_of(self, pod: Pod, claims: Collection[Claim], now: float, is_release: bool) -> Ref | None:
+        """Name the controller for which the pod of a Job reserves, or the Job while that is not known."""
+        if (pod.phase == "Succeeded" and not self.by_workload) or (job := job_of(pod)) is None:
+            return None
+        ours = self._of_namespace(pod)
+        kept = next((k for k in ours if any(one.pod_uid == pod.meta.uid for one in k.left.values())), None)
+        if kept is not None and kept.owner != job:
+            return kept.owner
+        if kept is None:
+            held = (device for claim in claims for device in self._state.ledger.devices_of(claim.meta.uid))
+            pools = filter(None, (self._state.pools.get(device[:2]) for device in held))
+            if pod.phase == "Succeeded" or not any(pool.affinity for pool in pools):
+                return None
+        if is_release and not _ends(pod):
+            return job  # the pod has probably succeeded, so its Job is not read
+        owner = self._state.workload_objects.job_owners.of(pod, now)
+        if not owner.is_awaited and kept is None:
+            return owner.ref
+        self._unread[job] = pod
+        return job
+
+    def _settle(self, now: float) -> None:
+        """Pass the shares of the Jobs that have been read to their controllers, or release them."""
+        for job, pod in [*self._unread.items()]:
+            if (owner := self._state.workload_objects.job_owners.of(pod, now)).is_awaited:
+                continue
+            awaited = self._progress[job].awaited if job in self._progress else {}
+            old = [*self.by_workload.get(job, {}).values()]
+            self._unread.pop(job)
+            self._release(old)
+            for one in old:
+                if owner.ref is not None and one.job_pod is not None:
+                    kept = self._reserve(one.job_pod, owner.ref, one.devices[0], now)
+                    kept.left |= one.left
+                    kept.left_at = max(kept.left_at, one.left_at)
+                    kept.progress.awaited |= awaited
+                    kept.progress.until = max(kept.progress.until, one.progress.until)
+                self._state.note(Changes(self._state.freed(one.devices)))
+        arrived, self._arrived = self._arrived, {}
+        for pod in filter(None, map(self._state.pods.get, arrived)):
+            if not _ends(pod):
+                self.follow(None, pod, now)
+
+    def _leave(
+        self, pod: Pod, claims: Collection[Claim], overdue: float, now: float, *, is_release: bool = False
+    ) -> None:
+        if not (pod.claims and pod.node_name):
             return
-        self.sweep(now)
+        if (workload := service_of(pod) or self._heir_of(pod, claims, now, is_release)) is None:
+            return
+        self._expire(now)
         state, concerned = self._state, {workload}
         for claim in (c for c in claims if all(one.key == pod.key for one in state.live_pods(c))):
             held = state.ledger.holds_of(claim.meta.uid)
@@ -203,7 +283,8 @@ class Restarts:
                     kept = self._reserve(pod, workload, device, now)
                     if claim.meta.uid not in kept.left:
                         kept.grown_at = now
-                    state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
+                    if kept.job_pod is None:
+                        state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
                     kept.left[claim.meta.uid] = Share(pod.meta.uid, tuple(h for d, h in held if d == device))
                     kept.left_at = now
                     concerned.update(one.owner for one in _kept_on(self._table, device))
@@ -245,6 +326,12 @@ class Restarts:
                 self._release([*own.values()])
 
     def sweep(self, now: float) -> None:
+        """Follow the reads of Jobs, and the time."""
+        if self._unread or self._arrived:
+            self._settle(now)
+        self._expire(now)
+
+    def _expire(self, now: float) -> None:
         """Release the reservations whose time is over, and those beyond a lock limit."""
         if not self.by_workload or now < self._swept_at + RECHECK:
             return
