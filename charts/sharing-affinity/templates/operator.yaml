@@ -547,6 +547,12 @@ rules:
   - get
   - list
 - apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+- apiGroups:
   - sharingaffinity.dev
   resources:
   - sharingaffinitynodegroups

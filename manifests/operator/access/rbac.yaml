@@ -88,6 +88,10 @@ rules:
   - apiGroups: [""]
     resources: [replicationcontrollers]
     verbs: [get, list]
+  # Whether another project's controller, such as a JobSet, owns a Job.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get]
   # Node groups. The right to create their pause pods comes with manifests/components/autoscaling.
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitynodegroups]
