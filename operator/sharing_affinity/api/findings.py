@@ -219,7 +219,7 @@ class Cause(Enum):
     )
     MIXED_KEYS = (
         "the pod shares device {device} with claims that have other keys",
-        "delete the pods of the claims that are named first",
+        "delete the pods of the {claims} claim(s) that are named first",
         Actor.ADMINISTRATOR,
     )
     # The pod and its claims.
@@ -420,7 +420,7 @@ class Cause(Enum):
     )
     GROUP_IN_THE_WAY = (
         "the holders of {devices} have a lower priority, but the operator evicts no pod of PodGroup {group}",
-        "wait until the group ends, or delete its pods",
+        "wait until the group ends, or delete its {pods} pod(s)",
         Actor.ADMINISTRATOR,
     )
     PLAN_PAUSED = (
@@ -532,8 +532,8 @@ class Cause(Enum):
     )
     LOCK_LIMIT = (
         "the pod would exceed its namespace's lock limit for driver {driver} (limit {limit}, in use {held})",
-        "use the values of a locked device that has room, free devices that the namespace uses, or ask an "
-        "administrator to raise spec.lockLimits of SharingAffinityDriver {driver}",
+        "use the values of a locked device that has room, ask an administrator to raise spec.lockLimits of "
+        "SharingAffinityDriver {driver}, or free devices that the namespace uses",
         Actor.OWNER,
     )
     UNKNOWN_LOCK = (
@@ -789,7 +789,7 @@ _WITHOUT_WAITING: Final[Mapping[Cause, str]] = {
     + "add devices, or delete their pods; `kubectl sharing-affinity locks` lists them",
     Cause.GANG_WITHOUT_ROOM: "the pods in the way do not end by themselves, so add nodes or devices",
     Cause.BUDGET_IN_THE_WAY: _STAY + "add devices, or let the budget allow more disruptions",
-    Cause.GROUP_IN_THE_WAY: _STAY + "add devices, or delete the pods of the group",
+    Cause.GROUP_IN_THE_WAY: _STAY + "add devices, or delete the {pods} pod(s) of the group",
     Cause.COULD_CLOSE: "its holders do not end by themselves; with --lock-preemption=close, the pod gets the "
     "device once they are stopped",
 }

@@ -22,10 +22,19 @@ def describe(device: DeviceLock) -> str:
     )
 
 
+def named_first(device: DeviceLock) -> int:
+    """Count the claims that :func:`describe` names first."""
+    return sum(holder.keys == device.holders[0].keys for holder in device.holders)
+
+
 def of_device(engine: Engine, driver: str, pool: str, name: str) -> str:
     """As :func:`describe`, for a device of the engine."""
+    return describe(_lock_of(engine, driver, pool, name))
+
+
+def _lock_of(engine: Engine, driver: str, pool: str, name: str) -> DeviceLock:
     (locks,) = engine.lock_table([(driver, pool)])
-    return next(describe(device) for device in locks.devices if device.device == name)
+    return next(device for device in locks.devices if device.device == name)
 
 
 def with_holders(engine: Engine, node: NodeVerdict) -> NodeVerdict:
@@ -46,6 +55,7 @@ def mixed_with(engine: Engine, pod: PodKey) -> Finding | None:
     """Find a device that the pod shares with claims of other keys."""
     for mixed in engine.mixed_devices():
         if any((notice.namespace, notice.name) == pod for notice in mixed.notices):
-            holders = of_device(engine, mixed.driver, mixed.pool, mixed.device)
-            return Cause.MIXED_KEYS(device=f"{mixed.pool}/{mixed.device}", values=holders)
+            lock = _lock_of(engine, mixed.driver, mixed.pool, mixed.device)
+            name = f"{mixed.pool}/{mixed.device}"
+            return Cause.MIXED_KEYS(device=name, claims=named_first(lock), values=describe(lock))
     return None

@@ -41,6 +41,7 @@ def test_the_table_has_bars_causes_nodes_and_drains(cli, crowded):
         f"sharing-affinity drain device node-a/eth1 --driver {o.DRIVER}",
     ):
         assert line in lines
+    assert "# subnet=A; evicts 1 pod(s): default/" in out
 
 
 def test_json_and_yaml_have_the_same_answer(cli, crowded):

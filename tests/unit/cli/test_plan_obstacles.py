@@ -48,6 +48,11 @@ def test_a_gang_that_lacks_no_device_is_not_blamed(cli):
     assert suggestion(cli, raws, EVICT) == {}
 
 
+def test_the_advice_to_delete_a_gang_counts_its_pods(cli):
+    raws = [*replicas(2, **MEMBER), gang(2), *waiter()]
+    assert "delete the 2 pod(s) of the group" in str(suggestion(cli, raws, EVICT))
+
+
 def test_a_gang_is_not_evicted(cli):
     holders = [*replicas(1, **MEMBER), gang(1)]
     assert (

@@ -126,7 +126,8 @@ def _pools(
                 found = (
                     f"{driver}/{pool.pool}/{device.device}: {device.reason} ({odd_holders.describe(device)})"
                 )
-                remedy = "undo a recent change of extractors; else delete the pods of the claims named first"
+                claims = f"the {odd_holders.named_first(device)} claim(s) named first"
+                remedy = f"undo a recent change of extractors; else delete the pods of {claims}"
                 yield Finding("devices", WRONG, found, remedy)
     for (reason, message), affected in problems.items():
         yield Finding("slices", WRONG, f"driver {driver}, pool {some(affected)}: {message}", _look_up(reason))

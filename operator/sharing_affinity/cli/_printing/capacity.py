@@ -145,6 +145,7 @@ def _show_drains(drains: Sequence[JSON], wide: bool) -> None:
     print(f"Drains would free {len(drains)} device(s). Run them in this order, then uncordon the devices:")
     for drain in drains:
         pods = [_pod(pod) for pod in drain["pods"]]
-        print(f"  # {_lock(drain['lock'])}; evicts {', '.join(pods) if wide else keys.some(pods)}")
+        listed = ", ".join(pods) if wide else keys.some(pods)
+        print(f"  # {_lock(drain['lock'])}; evicts {len(pods)} pod(s): {listed}")
         print(f"  {drain['command']}")
     print()

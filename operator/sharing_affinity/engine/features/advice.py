@@ -24,6 +24,7 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.lasting import outlast
 from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
 from sharing_affinity.locks import DeviceId
 
@@ -50,7 +51,9 @@ def _group_against_evictions(
         return None
     names = ", ".join("/".join(device[1:]) for device in devices)
     group = f"{member.meta.namespace}/{member.group}"
-    return Cause.GROUP_IN_THE_WAY(devices=names, group=group).lasts(outlast(state, pods))
+    members = (pod for pod in state.pods.values() if pod.group and group_key(pod) == group_key(member))
+    count = sum(not (pod.finished or pod.meta.deleting) for pod in members)
+    return Cause.GROUP_IN_THE_WAY(devices=names, group=group, pods=count).lasts(outlast(state, pods))
 
 
 def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from harness import objects as o
 from harness.worlds import announced, nics
 
+from sharing_affinity.inspection.odd_holders import mixed_with
+
 
 def foreign(name, subnet, when=o.EPOCH):
     claim = o.allocated(o.claim(name, subnet))
@@ -33,6 +35,13 @@ def test_intruders_are_odd_even_if_they_are_the_majority():
     w.place("a", "A")
     w.show(*foreign("b-1", "B"), *foreign("b-2", "B"))
     assert order(w) == order(w.restarted()) == ["b-1", "b-2", "a"]
+
+
+def test_the_advice_counts_the_odd_claims():
+    w = nics()
+    w.place("a", "A")
+    w.show(*foreign("b-1", "B"), *foreign("b-2", "B"))
+    assert "the 2 claim(s) that are named first" in mixed_with(w.engine, ("default", "b-1")).advice
 
 
 def test_of_two_foreign_holders_the_later_one_is_odd():
