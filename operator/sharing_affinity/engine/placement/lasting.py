@@ -1,7 +1,7 @@
 """Finds out whether waiting can help a refused pod, or whether the pods in its way never end by themselves.
 
 A pod ends by itself if it is a Job's or the like, or has begun to end. The rollout of its workload may end it
-too. In doubt, waiting may help.
+too, unless that only waits for devices itself. In doubt, waiting may help.
 """
 
 from __future__ import annotations
@@ -11,13 +11,14 @@ from itertools import islice
 from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Actor, Cause
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Diagnosis
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.locks import DeviceId
 
 _NEED_ALL: Final = frozenset({Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK, Cause.WITHDRAWN_DEVICE})
 """All holders of the device have to end."""
@@ -26,34 +27,48 @@ _SAMPLE: Final = 256
 """Ending pods to examine on the nodes that have no verdict of their own."""
 
 
-def _may_end(state: ClusterState, pod: Pod) -> bool:
-    if pod.ends_by_itself or pod.meta.deleting or pod.finished:
-        return True
-    return (workload := service_of(pod)) is not None and state.workload_objects.has_revisions(workload)
+class _Ends:
+    """Says which pods and holders may end. It looks at each rollout once."""
 
+    def __init__(self, state: ClusterState) -> None:
+        self._state, self._goes_on = state, dict[Ref, bool]()
 
-def _is_released(state: ClusterState, hold: Hold) -> bool:
-    keys = state.pods_of_claim.get((hold.namespace, hold.claim), ())
-    return all(_may_end(state, state.pods[key]) for key in keys)
+    def of_pod(self, pod: Pod) -> bool:
+        if pod.ends_by_itself or pod.meta.deleting or pod.finished:
+            return True
+        if (workload := service_of(pod)) is None or not self._state.workload_objects.has_revisions(workload):
+            return False
+        if workload not in self._goes_on:
+            self._goes_on[workload] = not self._only_waits(workload)
+        return self._goes_on[workload]
 
+    def _only_waits(self, workload: Ref) -> bool:
+        """Check that some pods were refused, and that all others run and are available."""
+        objects = self._state.workload_objects
+        others = [pod for pod in objects.pods_of(workload) if pod.meta.deleting or not pod.ready]
+        are_refused = all(pod.told and not (pod.node_name or pod.meta.deleting) for pod in others)
+        return bool(others) and are_refused and not getattr(objects.views.get(workload), "min_ready", 0)
 
-def _releases(state: ClusterState, device: DeviceId) -> Iterator[bool]:
-    return (_is_released(state, hold) for hold in state.ledger.occupancy(device).holds)
+    def of_holders(self, device: DeviceId) -> Iterator[bool]:
+        state = self._state
+        for hold in state.ledger.occupancy(device).holds:
+            keys = state.pods_of_claim.get((hold.namespace, hold.claim), ())
+            yield all(self.of_pod(state.pods[key]) for key in keys)
 
 
 def are_held_for_good(state: ClusterState, devices: Iterable[DeviceId]) -> bool:
     """Check whether each of these devices has a holder that does not end by itself."""
-    return not any(all(_releases(state, device)) for device in devices)
+    return not any(map(all, map(_Ends(state).of_holders, devices)))
 
 
 def outlast(state: ClusterState, pods: Iterable[Pod]) -> bool:
     """Check whether one of these pods does not end by itself."""
-    return not all(_may_end(state, pod) for pod in pods)
+    return not all(map(_Ends(state).of_pod, pods))
 
 
 def is_lasting(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> bool:
     """Check that pods are in the way, and that no node gets room by itself."""
-    are_pods_in_the_way = False
+    are_pods_in_the_way, ends = False, _Ends(state)
     for verdict in diagnosis.nodes:
         if (cause := verdict.reason.cause) in _CROWDED:
             if verdict.node in state.ending_on:
@@ -64,22 +79,22 @@ def is_lasting(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> boo
         for one in verdict.devices:
             reason, device = one.reason.cause, (one.driver, one.pool, one.device)
             if reason in _NEED_ALL:
-                if all(_releases(state, device)):
+                if all(ends.of_holders(device)):
                     return False
                 are_pods_in_the_way = True
             elif reason is Cause.NO_CAPACITY or reason is cause is Cause.TOGETHER:
-                if any(releases := [*_releases(state, device)]):
+                if any(releases := [*ends.of_holders(device)]):
                     return False
                 are_pods_in_the_way |= bool(releases)
             elif reason.actor is Actor.NOBODY and reason is not Cause.TOGETHER:
                 return False
     others = {reason.cause for reason, _ in diagnosis.rest if reason.cause.actor is Actor.NOBODY}
     if others == {Cause.CLOSED}:
-        return not _may_open_elsewhere(state, diagnosis, awaited)
+        return not _may_open_elsewhere(state, ends, diagnosis, awaited)
     return are_pods_in_the_way and not others
 
 
-def _may_open_elsewhere(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> bool:
+def _may_open_elsewhere(state: ClusterState, ends: _Ends, diagnosis: Diagnosis, awaited: Hints) -> bool:
     """Check whether an ending pod on a node without a verdict leaves what the refused pod waits for."""
     judged = {verdict.node for verdict in diagnosis.nodes}
     keys = (key for node, keys in state.ending_on.items() if node not in judged for key in keys)
@@ -88,6 +103,6 @@ def _may_open_elsewhere(state: ClusterState, diagnosis: Diagnosis, awaited: Hint
         for device in state.ledger.devices_of(claim.meta.uid):
             if hints.shrunk(device[0], state.ledger.occupancy(device).keys) in awaited:
                 return True
-            if hints.unlocked(device[0]) in awaited and all(_releases(state, device)):
+            if hints.unlocked(device[0]) in awaited and all(ends.of_holders(device)):
                 return True
     return next(pods, None) is not None
