@@ -34,6 +34,8 @@ class DisruptionBudget:
     """The selector is empty, and not absent. For the Eviction API, that is every pod of the namespace."""
     guards_unready: bool = True
     """Whether the Eviction API asks the budget also for a pod that is not ready."""
+    recovers: bool = False
+    """Whether some of its pods are not healthy, so that it may allow more by itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,4 +70,5 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
         frozenset(status.obj("disruptedPods").data),
         given and not selector.requirements,
         not always and not status.integer("currentHealthy") >= status.integer("desiredHealthy") > 0,
+        status.integer("currentHealthy") < status.integer("expectedPods"),
     )

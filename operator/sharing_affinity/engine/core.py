@@ -242,9 +242,12 @@ class Engine:
             with suppress(NotReady):
                 if outlook := self._placer.attempt(pod, now, self._giving_way.outlook):
                     return replace(decision, outlook=outlook, stall=None)
-                if stall := stalls.judge(self._state.pods[pod], now):
-                    return replace(decision, stall=stall, outlook=None)
-                return replace(decision, advice=admission.attempt(pod, now, partial(advice, admission)))
+                stall = stalls.judge(self._state.pods[pod], now)
+                setting = admission.attempt(pod, now, partial(advice, admission))
+                if stall is None:
+                    return replace(decision, advice=setting)
+                budget = setting if setting and setting.cause is Cause.BUDGET_IN_THE_WAY else None
+                return replace(decision, stall=stall, outlook=None, advice=budget)
         return decision
 
     def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:

@@ -150,7 +150,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
         if stuck := stuck_holders.in_the_way(simulation, decision):
             content.update(stuckHolders=finding_fields(stuck[0]), stuck=stuck[1])
         if decision.stall is not None:
-            return content | {"rollout": finding_fields(decision.stall)}
+            found = {"rollout": decision.stall, "suggestion": decision.advice}
+            return content | {field: finding_fields(one) for field, one in found.items() if one}
         if decision.diagnosis.cordon is not None:
             content["cordon"] = finding_fields(decision.diagnosis.cordon)
         plan = None

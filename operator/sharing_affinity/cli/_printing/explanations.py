@@ -108,7 +108,9 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         advice.pop((Actor.ADMINISTRATOR.value, Cause.DEVICE_TAINT.advice), None)
         advice = {_with_reason(content[_CORDON]): None} | advice
     if "rollout" in content:  # nothing else helps
-        advice = {_with_reason(content["rollout"]): None}
+        advice = {
+            _with_reason(content[field]): None for field in ("rollout", "suggestion") if field in content
+        }
     if _STUCK in content:  # it has better advice
         advice.pop((Actor.ADMINISTRATOR.value, Cause.STUCK_HOLDER.advice), None)
         advice = {_with_reason(content[_STUCK]): None} | advice

@@ -7,19 +7,28 @@ from dataclasses import replace
 from math import inf
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
+from sharing_affinity.engine.features.preemption.holders import Allowance
 from sharing_affinity.engine.features.preemption.outlook import outlook
+from sharing_affinity.engine.features.preemption.planner import NODES, Planner, Scope
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
 from sharing_affinity.engine.hints import plan_ended
+from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import Changes, Review, Unplaced
+from sharing_affinity.engine.types import Changes, LockPreemption, Review, Unplaced
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import family_of
+
+
+class _Recovered(Allowance):
+    def of(self, pod: Pod) -> list[DisruptionBudget]:
+        return [budget for budget in super().of(pod) if not budget.recovers]
 
 
 class Preemption(Feature):
@@ -53,12 +62,26 @@ class Preemption(Feature):
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         """A closed device does not count. Whether its holders end, they show themselves."""
-        return any(
+        return self._may_evict_later(pods[0], now) or any(
             self._state.reservations.awaits_victims(pod)
             or now < self.plans.backoff[pod.meta.uid].until
             or (is_new and self.admission.is_planning_for(pod.key))
             for pod in pods
         )
+
+    def _may_evict_later(self, pod: Pod, now: float) -> bool:
+        """Check whether only rests after failed plans, or budgets that recover, keep victims in place."""
+        if self._state.options.lock_preemption != LockPreemption.EVICT or not self.admission.may_evict(
+            pod, now
+        ):
+            return False
+
+        def has_victims(attempt: Attempt) -> bool:
+            planner = Planner(self.plans, attempt, Scope(lambda *_: False, 0, NODES, None))
+            option = planner.to_evict(_Recovered(self._state)) if self.admission.may_close(attempt) else None
+            return option is not None and bool(option.victims)
+
+        return bool(self.admission.attempt(pod.key, now, has_victims))
 
     def placed(self, pod: Pod, now: float) -> None:
         self.plans.services.placed(pod, now)
