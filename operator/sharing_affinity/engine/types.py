@@ -23,6 +23,8 @@ from sharing_affinity.engine.hints import Hints
 from sharing_affinity.extraction import Failure
 from sharing_affinity.pools import PoolId as PoolId
 
+_REMEDIES: Final = 990
+"""The most characters of a verdict with its remedies."""
 PodKey = tuple[str, str]
 """Namespace and name of a pod."""
 
@@ -340,10 +342,17 @@ class Unplaced:
                 cordon=self.diagnosis.cordon,
             )
             if self.stall is not None:
-                return f"{self.stall.sentence}. {nodes}"
+                return f"{_whole_remedies(self.stall.sentence)}. {nodes}"
             # First, because long messages are cut.
             return f"{self.outlook}. {nodes}" if self.outlook is not None else nodes
         return ""
+
+
+def _whole_remedies(text: str) -> str:
+    """Leave out the last remedies if an Event would cut them. Half of one could do harm."""
+    while len(text) > _REMEDIES and ", or " in text:
+        text = text.rpartition(", or ")[0]
+    return text
 
 
 @dataclass(frozen=True, slots=True)
