@@ -136,7 +136,7 @@ def _why_stalled(rollout: Rollout) -> str:
     if rollout.races:
         return "the rollout can stop, depending on which workload gets the free room first"
     if rollout.awaits_others:
-        return "the rollout can stop: new pods wait for devices that Jobs or other pods hold until they end"
+        return "the rollout can stop: new pods wait until Jobs or other pods end, or a node group adds a node"
     if rollout.unready and not rollout.starting:
         return f"the rollout stops until pod {rollout.unready[min(rollout.unready)]} is ready"
     if not rollout.left:

@@ -143,6 +143,7 @@ class _Loader:
         extract_all(self._engine)
         self._check_bounds()
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
+        simulation.has_node_groups = any(key[0] == names.NODE_GROUP_KIND for key in inventory.objects)
         simulation.warnings += driver_names.misnamed(inventory.objects.values())
         return simulation
 

@@ -92,6 +92,7 @@ def _name_remedies(simulation: Simulation, rollout: Rollout) -> None:
         if isinstance(answer, Unplaced) and not (answer.stall and answer.stall.cause is Cause.STALLED):
             running = (pod for pod in simulation.every_pod.values() if pod.node_name and not pod.finished)
             rollout.awaits_others = any(pod.claims and pod.ends_by_itself for pod in running)
+            rollout.awaits_others |= not answer.stall and simulation.has_node_groups
 
 
 def _try_luck(simulation: Simulation, again: Simulation) -> None:

@@ -38,7 +38,8 @@ def of_scale_down(simulation: Simulation, rollout: Rollout) -> list[Pod]:
 def of_rollout(simulation: Simulation, rollout: Rollout, *, lucky: bool) -> list[Pod]:
     """Sort the old pods of a Deployment, just before the first one goes. Its oldest ReplicaSet goes first."""
     plan, pods = rollout.plan, [simulation.every_pod[pod.key] for pod in rollout.old]
-    chance = _Chance(simulation, pods, plan.barred_nodes, lucky)
+    others = [pod for one in simulation.rollouts if one is not rollout for pod in one.old]
+    chance = _Chance(simulation, [*pods, *others], plan.barred_nodes, lucky)
     ranks = _Ranks(simulation, rollout)
 
     def certain(pod: Pod) -> tuple[bool, str, str, int, int]:
@@ -76,7 +77,7 @@ class _Ranks:
 
 
 class _Chance:
-    """Chooses among pods that the controller may take in any order."""
+    """Chooses among pods that the controller may take in any order. ``pods`` are those of all rollouts."""
 
     def __init__(
         self, simulation: Simulation, pods: Sequence[Pod], barred_nodes: frozenset[str], lucky: bool

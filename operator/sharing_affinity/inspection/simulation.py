@@ -43,7 +43,7 @@ class Rollout:
     races: bool = False
     """Whether it ends or stops depending on which of several rollouts goes first."""
     awaits_others: bool = False
-    """Whether it may go on when pods have ended by themselves, which is not played."""
+    """Whether it may go on when pods have ended by themselves or nodes have come, which is not played."""
 
     @property
     def left(self) -> int:
@@ -77,6 +77,7 @@ class Simulation:
     """The ``rollouts``, and those that are over."""
     unapplied: deque[Rollout] = field(default_factory=deque)
     """The workloads that wait for their turn, in the order of the files."""
+    has_node_groups: bool = False
     lucky: bool = False
     """Whether chance removes old pods in the best order, instead of the worst."""
     reload: Callable[[], Simulation] | None = None

@@ -6,6 +6,7 @@ import re
 import pytest
 from harness import objects as o
 from harness.apps import template, workload
+from harness.node_groups import node_group
 from harness.rollout_dumps import Dump, rolling
 from harness.rollouts import annotate, unavailable
 
@@ -139,6 +140,20 @@ def test_a_rollout_is_not_said_to_stop_if_a_pod_in_its_way_ends_by_itself(cli, p
     claim = o.allocated(o.claim("other", "C"), "a", pool="n2")
     dump.objects += [claim, o.pod("other", nodeName="n2", restartPolicy=policy)]
     assert dump.apply() == warning
+
+
+def test_a_node_group_may_add_the_node_that_a_rollout_needs(cli):
+    dump = Dump(cli, "Deployment", "n1/a").run("n1/a", 2)
+    dump.objects.append(node_group())
+    assert dump.apply() == "can stop"
+
+
+def test_the_replica_sets_of_a_release_may_leave_different_devices(cli):
+    dump = Dump(cli, "Deployment", "n1/a", "n2/a", slots=2).run("n1/a").run("n2/a")
+    dump.objects += json.loads(json.dumps(dump.objects[-4:]).replace("w-", "v-").replace('"w"', '"v"'))
+    manifests = [workload("Deployment", name, "b", replicas=2, strategy=rolling(0, 1)) for name in "vw"]
+    _, _, err = cli.run("simulate", "-f", dump.file(*manifests))
+    assert err.count("the rollout can stop") == 2
 
 
 @pytest.mark.parametrize("names", ["vw", "wv"])
