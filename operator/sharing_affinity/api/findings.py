@@ -380,10 +380,15 @@ class Cause(Enum):
         "if that takes too long, see `kubectl describe pod {pod}`",
         Actor.OWNER,
     )
+    OLD_POD_WAITS = (
+        "pod {pod} has an outdated template, and {workload} does not replace a pod that has not started",
+        "run `kubectl delete pod {pod}`, which takes no replica down",
+        Actor.OWNER,
+    )
     OWN_OLD_PODS = (
         "no new pod of {workload} fits beside its {pods} old pod(s), and the operator does not know when its "
         "rollout removes them",
-        "if they stay until a new pod runs, add {devices} clean device(s)",
+        "if they stay until a new pod runs, {remedies}",
         Actor.OWNER,
     )
     OTHER_ROLLOUT = (

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from typing import TYPE_CHECKING
 
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.relocation import loose_among
@@ -32,10 +33,10 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
     # Whether a rollout can finish depends on its strategy, and on those of other rollouts.
     objects = reader.objects
-    if {one.namespace for one in objects.rolling()} & {key[0] for key in simulation.pods}:
-        pods += (pod for one in objects.rolling() for pod in objects.pods_of(one))
+    if any(key[0] in objects.rolling for key in simulation.pods):
+        pods += (pod for one in set[Ref]().union(*objects.rolling.values()) for pod in objects.pods_of(one))
     ending = (pod for pod in simulation.every_pod.values() if pod.meta.deleting)
-    pods += (pod for pod in ending if pod.controller.startswith("StatefulSet/"))  # it may be scaling down
+    pods += (pod for pod in ending if pod.controller.startswith(("StatefulSet/", "DaemonSet/")))
     refs = [*reader.objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
     answers = await workloads.read(client, refs)
     reader.objects.note(answers, float("inf"))  # a command reads once

@@ -65,6 +65,8 @@ class WorkloadObjects:
         self._members: dict[Ref, dict[PodKey, None]] = {}
         self._owned: dict[str, dict[PodKey, None]] = {}
         self._revisions: dict[Ref, Counter[Revision]] = {}
+        self.rolling: dict[str, set[Ref]] = {}
+        """The workloads with pods of more than one revision, by namespace."""
         self.views: dict[Ref, View] = {}
         self.owners = Owners(pods, self.views)
         self.job_owners = JobOwners(self.views, partial(WorkloadObjects._job, weakref.proxy(self)))
@@ -95,6 +97,8 @@ class WorkloadObjects:
         if before is not None and (workload := _member_of(before)):
             _discard(self._members, workload, before.key)
             self._revisions[workload] -= Counter([revision_of(before)])
+            if workload.namespace in self.rolling and not self.has_revisions(workload):
+                self._stop_rolling(workload)
             if workload not in self._members:
                 del self._revisions[workload]
             if before.owner_uid:
@@ -104,6 +108,8 @@ class WorkloadObjects:
         if pod is not None and (workload := _member_of(pod)):
             self._members.setdefault(workload, {})[pod.key] = None
             self._revisions.setdefault(workload, Counter())[revision_of(pod)] += 1
+            if self.has_revisions(workload):
+                self.rolling.setdefault(workload.namespace, set()).add(workload)
             if pod.owner_uid:
                 self._owned.setdefault(pod.owner_uid, {})[pod.key] = None
 
@@ -111,9 +117,10 @@ class WorkloadObjects:
         """Whether its pods are of more than one revision."""
         return len(self._revisions.get(workload, ())) > 1
 
-    def rolling(self) -> list[Ref]:
-        """The workloads with pods of more than one revision."""
-        return sorted(workload for workload, revisions in self._revisions.items() if len(revisions) > 1)
+    def _stop_rolling(self, workload: Ref) -> None:
+        self.rolling[workload.namespace].discard(workload)
+        if not self.rolling[workload.namespace]:
+            del self.rolling[workload.namespace]
 
     def controller(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
         """A controller as far as it is known, and whether a read ``since`` a time has to be awaited."""

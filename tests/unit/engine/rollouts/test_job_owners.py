@@ -269,4 +269,4 @@ def test_the_pods_get_no_verdict_about_a_rollout():
     assert not world.run_job("workers-1", "b")
     world.wait(40)
     assert world.answers["workers-1"].stall is None
-    assert not world.known.rolling()
+    assert not world.known.rolling

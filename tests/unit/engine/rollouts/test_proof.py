@@ -3,11 +3,13 @@
 import pytest
 from harness import objects as o
 from harness.node_groups import Scaling, node_group
+from harness.preempting import budget
 from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, WithWorkloads, down, nodes, remedies, unavailable
+from harness.rollouts import Rolling, WithWorkloads, annotate, down, full, nodes, remedies, unavailable
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
+from sharing_affinity.api.reader import format_time
 
 
 def cause(world, pod="web-new"):
@@ -129,6 +131,25 @@ def test_victims_free_their_device():
     assert remedies(world) is None
 
 
+@pytest.mark.parametrize(("healthy", "expected"), [(1, None), (2, Cause.STALLED)])
+def test_a_budget_may_allow_an_eviction_when_its_pods_are_healthy_again(healthy, expected):
+    world = Rolling(*nodes("n1", "n2"), mode="evict")
+    world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
+    world.fill("a", n1=3)
+    world.show({**budget("low", 0), "status": {"currentHealthy": healthy, "expectedPods": 2}})
+    assert world.start("other", "c", -1, owner="ReplicaSet/other", labels={"guard": "low"})
+    assert not world.replica("web-new", "b")
+    assert cause(world) is expected
+    assert world.engine.explain(("default", "web-new"), world.now).advice.cause is Cause.BUDGET_IN_THE_WAY
+
+
+def test_a_verdict_is_withheld_as_soon_as_an_old_pod_begins_to_end():
+    world = full(each=3)
+    assert remedies(world)
+    world.change(("default", "web-0"), "metadata", deletionTimestamp=format_time(world.now + 30))
+    assert world.engine.decide(("default", "web-new"), world.now, world.new_uuid).stall is None
+
+
 def test_a_statefulset_that_scales_down_frees_its_device():
     world = three_old_pods_and_a_spare_node()
     world.declare("StatefulSet", "db", replicas=0)
@@ -178,7 +199,27 @@ def test_without_a_known_rule_there_is_no_verdict(is_known):
         world.declare("StatefulSet", replicas=3, updateStrategy={"type": "OnDelete"})
     world.fill("a", n1=2)
     assert not world.replica("web-2", "b")
-    assert remedies(world, "web-2") == ["if they stay until a new pod runs, add 1 clean device(s)"]
+    devices, delete = (
+        "if they stay until a new pod runs, add 1 clean device(s)",
+        "delete its 2 old pod(s) at once",
+    )
+    assert remedies(world, "web-2") == [devices, *[down(delete, 3)] * is_known]
     assert world.answers["web-2"].message.startswith(
         "no new pod of StatefulSet web fits beside its 2 old pod(s)"
     )
+
+
+def test_without_a_known_rule_the_devices_are_enough_for_the_whole_rollout():
+    world = full(2)
+    world.gone("Deployment", "web", "default")
+    (remedy,) = remedies(world)
+    assert remedy == f"if they stay until a new pod runs, {annotate('web')}add 1 clean device(s)"
+
+
+def test_a_member_that_waits_after_a_rollback_has_to_be_deleted():
+    world = Rolling()
+    world.declare("StatefulSet", replicas=3)
+    world.show({**world.objects["StatefulSet", "default", "web"], "status": {"updateRevision": "a"}})
+    world.fill("a", n1=2)
+    assert not world.replica("web-2", "b")
+    assert remedies(world, "web-2") == ["run `kubectl delete pod web-2`, which takes no replica down"]

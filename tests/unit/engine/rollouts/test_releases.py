@@ -35,6 +35,16 @@ def test_equal_values_need_one_device_and_the_message_names_the_others():
     assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
 
 
+def test_an_event_has_only_whole_remedies():
+    names = [f"{letter * 36}" for letter in "abcde"]
+    world = release(names, each=1)
+    _, numbers, recreating = remedies(world, f"{names[0]}-new")
+    message = world.answers[f"{names[0]}-new"].message
+    assert f"{numbers}. 0/1 nodes" in message[:1010]
+    assert "Recreate" in recreating
+    assert "Recreate" not in message
+
+
 def test_different_values_need_a_device_each():
     assert remedies(release(["web", "api"], api="c")) == ["add 2 clean device(s)"]
 
@@ -43,6 +53,13 @@ def test_all_of_them_get_the_annotation():
     found = remedies(release(["web", "api"], ("n1", "n2", "n3", "n4"), slots="4"))
     numbers = "set maxUnavailable of Deployment web to 2 and set maxUnavailable of Deployment api to 2"
     assert found[:2] == [f"{annotate('web', 'api')}add 3 clean device(s)", down(numbers, 4)]
+
+
+def test_without_costs_each_replica_set_may_leave_another_device():
+    names = ("Deployment api", "Deployment web")
+    found = remedies(release(["api", "web"], ("n1", "n2"), each=1, slots="2"), "api-new")
+    assert down(" and ".join(f"set maxUnavailable of {name} to 1" for name in names), 2) in found
+    assert any(annotate("api", "web") in remedy for remedy in found)
 
 
 def test_a_pending_pod_with_equal_values_needs_no_device_of_its_own():
@@ -106,10 +123,41 @@ def test_another_rollout_that_is_under_way_may_free_a_device():
     assert world.devices("web-new")
 
 
+@pytest.mark.parametrize(("subnet", "is_named"), [("d", True), ("x", False)])
+def test_a_workload_without_old_pods_waits_for_a_rollout_to_its_own_values(subnet, is_named):
+    world = Rolling(*nodes("n1", "n2", slots="1"))
+    world.declare("Deployment", "api", replicas=1, strategy=rolling(1, 0))
+    assert world.replica("api-0", "c")
+    assert world.replica("api-new", "d")
+    assert not world.replica("db-new", subnet)
+    assert remedies(world, "db-new") == (["wait until it has finished"] if is_named else None)
+
+
 def test_a_rollout_of_another_namespace_counts_but_is_not_named():
     world = under_way("elsewhere")
     assert remedies(world) is None
     assert "api" not in world.answers["web-new"].message
+
+
+def test_a_statefulset_is_under_way_from_the_end_of_its_first_old_pod():
+    world = Rolling(*nodes("n1", "n2"))
+    world.declare("StatefulSet", "db", replicas=2)
+    world.show({**world.objects["StatefulSet", "default", "db"], "status": {"updateRevision": "d"}})
+    assert all(world.replica(f"db-{number}", "c", node="n2") for number in range(2))
+    world.terminate("db-1")
+    world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
+    world.fill("a", n1=3)
+    assert not world.replica("web-new", "b")
+    assert remedies(world) == ["wait until it has finished"]
+
+
+def test_nobody_is_told_to_wait_for_a_rollout_of_which_the_rules_are_not_known():
+    world = Rolling(*nodes("n1"))
+    world.kind = "StatefulSet"
+    world.fill("a", n1=2)
+    assert not world.replica("web-2", "b")
+    assert not world.replica("db-0", "c")
+    assert remedies(world, "db-0") is None
 
 
 def test_a_paused_rollout_frees_nothing():

@@ -17,6 +17,7 @@ from harness.rollouts import (
     unavailable,
 )
 
+from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.api.replicas import DELETION_COST
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.placement.placer import Placer
@@ -103,6 +104,30 @@ def test_a_clean_device_is_no_remedy_on_a_node_without_cpu():
     assert world.replica("web-0", "a", **half)
     world.replica("web-new", "b", **half)
     assert remedies(world) == ["add 1 clean device(s) on 1 new node(s)", unavailable(1), recreate(1)]
+
+
+def test_pods_that_spread_need_devices_in_each_domain():
+    world, key = Rolling(*nodes("n1", "n2")), "kubernetes.io/hostname"
+    selector = {"matchLabels": {"pod-template-hash": "b"}}
+    spread = {
+        "maxSkew": 1,
+        "topologyKey": key,
+        "whenUnsatisfiable": "DoNotSchedule",
+        "labelSelector": selector,
+    }
+    world.declare("Deployment", replicas=6, strategy=rolling(1, 0))
+    world.fill("a", n1=3, n2=3)
+    assert not world.replica("web-new", "b", topologySpreadConstraints=[spread])
+    assert remedies(world)[0] == f"add 1 clean device(s) for each value of node label {key}"
+
+
+def test_the_old_pods_of_a_stopped_rollout_do_not_end_for_a_rival():
+    world = full(each=3, mode="close")
+    world.change(("default", "web-new"), "status", conditions=[{"type": CLAIMS_ALLOCATED, "status": "False"}])
+    assert not world.start("rival", "c")
+    assert remedies(world)
+    assert world.closed() == {"eth1": "rival"}
+    assert "wait" not in world.answers["rival"].message.lower()
 
 
 def test_room_that_an_ending_pod_frees_is_awaited():

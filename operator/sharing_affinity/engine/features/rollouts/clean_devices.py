@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property
 from itertools import islice
@@ -32,7 +32,7 @@ class Need(NamedTuple):
 
     devices: int
     part: Fraction
-    values: Hashable
+    values: frozenset[Hashable]
     drivers: frozenset[str]
     per_node: int
     """How many such pods fit on a node."""
@@ -50,9 +50,29 @@ def rivals_of(
 
     def fits(pod: Pod) -> bool:
         with WhatIf(state) as world:
-            return Rehearsal(state, placer, world, pod, now).arrive() is not None
+            return Rehearsal(state, placer, world, pod, now).arrive(patient=True) is not None
 
     return [pods for pods in islice(equal.values(), RIVALS) if not fits(pods[0])]
+
+
+def need_on(
+    state: ClusterState, placer: Placer, pod: Pod, node: Node, copies: int, now: float
+) -> Need | None:
+    """Place copies of a pod on the emptied node, as if it did not have to spread."""
+    used: set[DeviceId] = set()
+    counts, values = list[int](), frozenset[Hashable]()
+    with WhatIf(state) as world:
+        rehearsal = Rehearsal(state, placer, world, replace(pod, spread=()), now)
+        rehearsal.limit(None)
+        rehearsal.clean(node, of_pods=True)
+        while len(counts) < copies and (move := rehearsal.arrive(node)):
+            used |= {device for device, _ in move.holds}
+            counts.append(len(used))
+            values = frozenset((device[0], hold.keys) for device, hold in move.holds)
+    if not used:
+        return None
+    part = Fraction(1, counts.count(counts[0]))
+    return Need(counts[0], part, values, frozenset(device[0] for device in used), len(counts))
 
 
 class CleanDevices:
@@ -92,21 +112,7 @@ class CleanDevices:
         return supply
 
     def _measure(self, pod: Pod) -> Need | None:
-        """Place copies of a pod on the emptied node."""
-        used: set[DeviceId] = set()
-        counts, values = list[int](), frozenset[Hashable]()
-        with WhatIf(self._state) as world:
-            rehearsal = Rehearsal(self._state, self._placer, world, pod, self._now)
-            rehearsal.limit(None)
-            rehearsal.clean(self._node, of_pods=True)
-            while len(counts) < self._pods and (move := rehearsal.arrive(self._node)):
-                used |= {device for device, _ in move.holds}
-                counts.append(len(used))
-                values = frozenset((device[0], hold.keys) for device, hold in move.holds)
-        if not used:
-            return None
-        part = Fraction(1, counts.count(counts[0]))
-        return Need(counts[0], part, values, frozenset(device[0] for device in used), len(counts))
+        return need_on(self._state, self._placer, pod, self._node, self._pods, self._now)
 
 
 @dataclass(slots=True, eq=False)

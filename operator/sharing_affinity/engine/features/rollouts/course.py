@@ -19,6 +19,8 @@ class Course(Enum):
     GOES_ON = auto()
     STANDS = auto()
     """The controller removes no further old pod until a new one runs."""
+    HELD = auto()
+    """An old pod waits for a device, and the controller for that pod. So it is after a rollback."""
     PAUSED = auto()
     ON_DELETE = auto()
     UNKNOWN = auto()
@@ -27,7 +29,7 @@ class Course(Enum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Rollout:
-    """``waiters`` are new pods. The fields after ``ending`` are known if it stands or is paused."""
+    """``waiters`` are new pods. The fields after ``ending`` mean nothing if it goes on or is held."""
 
     workload: Ref
     course: Course
@@ -103,10 +105,15 @@ class Courses:
             return None
         waiters = sorted((pod for pod in new if waits(self._state, pod)), key=lambda pod: pod.key)
         rollout = Rollout(workload, Course.GOES_ON, waiters, old, [pod for pod in pods if pod.meta.deleting])
+        # Without a rule, the worst one is assumed: each old pod stays until a further new one runs.
+        slowest = replace(rollout, missing=len(old) + len(waiters), unavailable=len(waiters))
         if top is None or top.kind not in ("Deployment", "StatefulSet", "DaemonSet"):
-            return replace(rollout, course=Course.UNKNOWN)
+            return replace(slowest, course=Course.UNKNOWN)
         if not top.rolls and top.kind != "Deployment" and not (top.stateful and top.stateful.updated):
-            return replace(rollout, course=Course.ON_DELETE)
+            staying = sum(self._is_available(pod, top) for pod in new)
+            return replace(slowest, course=Course.ON_DELETE, down_at_most=top.replicas - staying)
+        if top.stateful and top.rolls and not top.parallel and any(waits(self._state, pod) for pod in old):
+            return replace(rollout, course=Course.HELD)
         if not (top.replicas and top.observed and (top.paused or (top.rolls and waiters))):
             return rollout
         available = {pod.key for pod in live if self._is_available(pod, top)}
@@ -115,8 +122,8 @@ class Courses:
             # It wants a pod on each node. While it surges, the old pod is there beside the waiting one.
             wanted = len({pod.node_name for pod in live if pod.node_name})
             wanted += sum(not pod.node_name for pod in live) * (not self._surges(rollout))
-        staying = available - {pod.key for pod in old}
-        rollout = replace(rollout, down=max(wanted - len(available), 0), down_at_most=wanted - len(staying))
+        staying = len(available - {pod.key for pod in old})
+        rollout = replace(rollout, down=max(wanted - len(available), 0), down_at_most=wanted - staying)
         if top.kind == "Deployment":
             return self._of_deployment(rollout, top, len(new) - len(waiters))
         return (

@@ -13,7 +13,8 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Final
+from itertools import takewhile
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
@@ -32,12 +33,20 @@ ROUNDS: Final = 4
 """How often each order is played at most. A relief that still grows then is given up."""
 
 
+class Old(NamedTuple):
+    """An old pod. Those with a lower ``rank`` leave first, and chance decides among equals."""
+
+    rank: tuple[object, ...]
+    pod: Pod
+    devices: tuple[DeviceId, ...]
+
+
 @dataclass(slots=True, eq=False)
 class Part:
     """One rollout in a play. ``old`` has its remaining old pods, the next one last."""
 
     rollout: Rollout
-    old: list[Pod]
+    old: list[Old]
     unplaced: int
     unavailable: int
     in_batches: bool
@@ -79,6 +88,8 @@ class _Stage:
     relief: Relief
     needed: Sequence[Part]
     queue: list[Part]
+    holders: Counter[tuple[DeviceId, ...]]
+    """The old pods of all parts by their devices. It is empty if there is only one part."""
 
     def step(self, part: Part) -> bool:
         """Place a new pod, or else let old pods leave. Returns whether either was possible."""
@@ -106,7 +117,7 @@ class _Stage:
 
     def _leave(self, part: Part) -> bool:
         count = part.unavailable * (part.down <= 0) if part.in_batches else int(part.down < part.unavailable)
-        leaving = [part.old.pop() for _ in range(min(count, len(part.old)))]
+        leaving = [self._next_old(part) for _ in range(min(count, len(part.old)))]
         self.rehearsal.leave(leaving)
         part.kept.update(pod.node_name for pod in leaving if pod.node_name)
         # Only their nodes have more room. A lock limit, or at the end rules between pods, may open others.
@@ -114,6 +125,15 @@ class _Stage:
         for other in self._with(part):
             other.has_room |= {ANY_NODE if anywhere else pod.node_name: None for pod in leaving}
         return bool(leaving)
+
+    def _next_old(self, part: Part) -> Pod:
+        """Of the pods that the controller may take next, take one from the fullest devices of all parts."""
+        old = part.old
+        if self.holders:
+            equal = takewhile(lambda index: old[index].rank == old[-1].rank, range(len(old) - 1, -1, -1))
+            old.append(old.pop(max(equal, key=lambda index: self.holders[old[index].devices])))
+            self.holders[old[-1].devices] -= 1
+        return old.pop().pod
 
     def _with(self, part: Part) -> Sequence[Part]:
         """The parts that may get the room which a part leaves. It is kept against the others."""
@@ -142,7 +162,7 @@ class Play:
         """The devices that no new pod gets."""
         self.played = 0
         """How many pods have left or arrived, as a measure of the cost."""
-        self._orders: dict[Ref, list[Pod]] = {}
+        self._orders: dict[Ref, list[Old]] = {}
 
     @contextmanager
     def rehearsal(self) -> Iterator[Rehearsal]:
@@ -178,7 +198,8 @@ class Play:
             needed, grown = parts[: len(self.rollouts)], False
             waiting = [(pod, part) for part in parts for pod in part.rollout.waiters] if parts[1:] else []
             waiting.sort(key=lambda one: (-one[0].priority, one[0].meta.created, one[0].key))
-            stage = _Stage(self._state, rehearsal, relief, needed, [part for _, part in waiting])
+            holders = Counter(one.devices for part in parts for one in part.old if parts[1:])
+            stage = _Stage(self._state, rehearsal, relief, needed, [part for _, part in waiting], holders)
             while stopped := [part for part in needed if part.unplaced]:
                 moved = False
                 for part in parts[first:] + parts[:first]:
@@ -193,16 +214,22 @@ class Play:
                     grown = True
         return grown
 
-    def _in_order(self, rehearsal: Rehearsal, rollout: Rollout) -> list[Pod]:
-        """List the old pods, the one that leaves first at the end."""
+    def _in_order(self, rehearsal: Rehearsal, rollout: Rollout) -> list[Old]:
+        """List the old pods, the one that leaves first at the end. The last pods of all devices go last."""
         if rollout.workload not in self._orders:
-            key = (
-                self._turn(rehearsal, rollout) if rollout.kind == "Deployment" else lambda pod: -ordinal(pod)
-            )
-            self._orders[rollout.workload] = sorted(rollout.old, key=key)[::-1]
+            rank, seen = self._ranking(rehearsal, rollout), Counter[tuple[DeviceId, ...]]()
+
+            def turn(one: Old) -> tuple[object, ...]:
+                seen[one.devices] += 1
+                return one.rank, -seen[one.devices]
+
+            old = (Old(rank(pod), pod, devices_of(self._state, pod)) for pod in rollout.old)
+            self._orders[rollout.workload] = sorted(old, key=turn)[::-1]
         return list(self._orders[rollout.workload])
 
-    def _turn(self, rehearsal: Rehearsal, rollout: Rollout) -> Callable[[Pod], tuple[object, ...]]:
+    def _ranking(self, rehearsal: Rehearsal, rollout: Rollout) -> Callable[[Pod], tuple[object, ...]]:
+        if rollout.kind == "StatefulSet":
+            return lambda pod: (-ordinal(pod),)
         state, ledger = self._state, self._state.ledger
         usable = {
             node.name for node in rehearsal.may_use((p.node_name for p in rollout.old), rollout.waiters[0])
@@ -210,21 +237,19 @@ class Play:
         leaving = {
             c.meta.uid for one in (rollout, *self.rollouts) for p in one.old for c in state.claims_of(p)
         }
-        seen: Counter[tuple[DeviceId, ...]] = Counter()
 
-        def turn(pod: Pod) -> tuple[object, ...]:
+        def rank(pod: Pod) -> tuple[object, ...]:
             devices = devices_of(state, pod)
             holders = {hold.uid for device in devices for hold in ledger.occupancy(device).holds}
             helps = pod.node_name in usable and holders <= leaving
-            seen[devices] += 1
             cost, age = pod.replica.cost, rollout.ages.get(pod.controller, "")
             gets_cost = cost is None and (self._by_device or pod.replica.by_device)
             if gets_cost and (device := device_of(state, pod)) and (cost := cost_of(state, device)) is None:
                 # Devices without a cost get the lowest ones, in an order that is not known.
                 return *removal_key(pod, age, -1 << 31), helps, -len(holders), device
-            return *removal_key(pod, age, cost or 0), helps, -seen[devices], ()
+            return *removal_key(pod, age, cost or 0), helps, 0, ()
 
-        return turn
+        return rank
 
 
 def devices_of(state: ClusterState, pod: Pod) -> tuple[DeviceId, ...]:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Claim, Node, Pod, RequestSpec
@@ -257,21 +258,24 @@ class Rehearsal:
         attempt = self._attempt(self._next(next(iter(known), None), like))
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
-    def has_room(self, nodes: Iterable[Node], pods: int) -> Steps[bool]:
-        """Whether so many new pods fit on these nodes, devices aside."""
-        for node in nodes:
-            if self._arrived >= pods:
-                break
-            yield from self.pause()
-            self._recall(node.name)
-            self._left_in_step -= 1
-            while (
-                self._arrived < pods and (attempt := self._attempt(self._next(node))) and attempt.fits(node)
-            ):
-                self._world.count(attempt.pod, node.name)
-                self._note(node.name, partial(self._world.count, attempt.pod, node.name))
-                self._arrived += 1
-                self._came.add(self._waiter.key)
+    def has_room(self, nodes: Sequence[Node], pods: int) -> Steps[bool]:
+        """Whether so many new pods fit on these nodes, devices aside. Pods that spread take rounds."""
+        before = -1
+        while before < self._arrived < pods and (before < 0 or self._waiter.spread):
+            before = self._arrived
+            for node in takewhile(lambda _: self._arrived < pods, nodes):
+                yield from self.pause()
+                self._recall(node.name)
+                self._left_in_step -= 1
+                while (
+                    self._arrived < pods
+                    and (attempt := self._attempt(self._next(node)))
+                    and attempt.fits(node)
+                ):
+                    self._world.count(attempt.pod, node.name)
+                    self._note(node.name, partial(self._world.count, attempt.pod, node.name))
+                    self._arrived += 1
+                    self._came.add(self._waiter.key)
         return self._arrived >= pods
 
     def clean(self, node: Node, *, of_pods: bool) -> None:

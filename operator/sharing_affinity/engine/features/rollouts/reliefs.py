@@ -8,17 +8,14 @@ from collections.abc import Mapping, Sequence
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
-from sharing_affinity.engine.features.rollouts.course import Rollout
-from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Part, Relief, devices_of
+from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Part, Relief
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal, Uncordoned
-from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
 class MoreUnavailable(Relief):
     """A higher maxUnavailable. A StatefulSet that would not follow it has all old pods deleted."""
 
-    def __init__(self, state: ClusterState, rollouts: Sequence[Rollout]) -> None:
-        self._devices = {pod.key: devices_of(state, pod) for one in rollouts for pod in one.old}
+    def __init__(self) -> None:
         self.numbers: dict[Ref, int] = {}
 
     def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
@@ -30,8 +27,8 @@ class MoreUnavailable(Relief):
         if not (parts := [part for part in stopped if part.old]):
             return False
         if len(parts) > 1:  # the device that is nearest to being clean goes first
-            holders = Counter(self._devices[pod.key] for part in parts for pod in part.old)
-            parts.sort(key=lambda part: holders[self._devices[part.old[-1].key]])
+            holders = Counter(one.devices for part in parts for one in part.old)
+            parts.sort(key=lambda part: holders[part.old[-1].devices])
         self._set(parts[0], parts[0].down + 1 if parts[0].rollout.is_adjustable else parts[0].rollout.missing)
         return True
 

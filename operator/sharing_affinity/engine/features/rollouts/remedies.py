@@ -22,7 +22,7 @@ from sharing_affinity.engine.features.rollouts.clean_devices import (
     higher_limits,
     rivals_of,
 )
-from sharing_affinity.engine.features.rollouts.course import Rollout
+from sharing_affinity.engine.features.rollouts.course import Course, Rollout
 from sharing_affinity.engine.features.rollouts.daemon_sets import DaemonSetRemedies
 from sharing_affinity.engine.features.rollouts.play import Play, devices_of
 from sharing_affinity.engine.features.rollouts.rehearsal import STEP
@@ -75,7 +75,10 @@ class Remedies:
         """Returns the advice, or "" if nothing helps."""
         if self._own.kind == "DaemonSet":
             of_nodes = DaemonSetRemedies(self._state, self._placer, self._own, self._now).find()
-            return wording.advice((yield from coarser(of_nodes, STEP // 4)))
+            remedies = yield from coarser(of_nodes, STEP // 4)
+            return wording.advice(
+                one for one in remedies if self._own.course is Course.STANDS or not one.down
+            )
         if self._own.kind == "StatefulSet" and self._has_stuck_pod(self._own):
             return ""  # that member does not return, with whatever devices
         found = yield from self._find(by_device=False)
@@ -90,6 +93,8 @@ class Remedies:
         found, release = _Found(), self._play(self._release, self._rivals, by_device)
         yield from self._uncordon(release, found)
         yield from self._add_devices(release, found)
+        if self._own.course is Course.UNKNOWN:
+            return found
         alone = self._play([self._own], (), by_device)
         if not (yield from self._end_pods(alone, found)) and len(self._release) > 1:
             yield from self._end_pods(self._play(self._release, (), by_device), found)
@@ -119,7 +124,7 @@ class Remedies:
 
     def _may_gain_from_costs(self, rollout: Rollout) -> bool:
         lacks = any(pod.replica.cost is None and not pod.replica.by_device for pod in rollout.old)
-        return rollout.kind == "Deployment" and lacks and len(self._held[rollout.workload]) > 1
+        return rollout.old[0].owner.startswith("Replica") and lacks and len(self._held[rollout.workload]) > 1
 
     def _has_stuck_pod(self, rollout: Rollout) -> bool:
         return any(is_stuck(self._state, pod, self._now) for pod in (*rollout.old, *rollout.ending))
@@ -171,20 +176,40 @@ class Remedies:
             return
         with play.rehearsal() as rehearsal:
             has_room = yield from rehearsal.has_room(self._models, relief.pods)
-        where = "" if has_room else f" on {-(-relief.pods // need.per_node)} new node(s)"
-        text, found.devices = f"add {relief.count} clean device(s){where}", relief.count
-        if limits := higher_limits(state, self._waiter, relief.locked, need.drivers, self._now):
-            enough = not relief.has_rivals or are_there(
-                state, self._placer, self._waiter, relief.locked, self._now
-            )
+        text, found.devices = f"add {relief.count} clean device(s)", relief.count
+        locked = relief.locked
+        if self._waiter.spread:
+            key, domains = self._domains()
+            # Other pods may take their devices in any of the domains.
+            for_others = max(relief.count - self._count(clean, relief.pods), 0)
+            count = self._count(clean, -(-relief.pods // domains)) + for_others
+            text = f"add {count} clean device(s) for each value of node label {key}"
+            text += "" if has_room else ", on new nodes"
+            locked += (count * domains) - relief.count
+            found.devices = count * domains
+        elif not has_room:
+            text += f" on {-(-relief.pods // need.per_node)} new node(s)"
+        if limits := higher_limits(state, self._waiter, locked, need.drivers, self._now):
+            enough = not relief.has_rivals or are_there(state, self._placer, self._waiter, locked, self._now)
             enough = enough and (yield from play.finishes(HigherLimits(limits)))
             text = wording.raise_limits(limits) if enough else f"{text} and {wording.raise_limits(limits)}"
         found.remedies.append(Remedy(text))
 
+    def _domains(self) -> tuple[str, int]:
+        """Find the topology key over which the pods spread most, and how many values it has."""
+        keys = sorted(constraint.topology_key for constraint in self._waiter.spread)
+        counts = {key: len({node.labels.get(key) for node in self._models}) for key in keys}
+        return max(counts.items(), key=lambda one: one[1])
+
+    def _count(self, clean: CleanDevices, pods: int) -> int:
+        supply = clean.with_rivals()
+        supply.add(self._waiter, pods)
+        return supply.count
+
     # --- remedies that end pods ---
 
     def _end_pods(self, play: Play, found: _Found) -> Steps[bool]:
-        relief = MoreUnavailable(self._state, play.rollouts)
+        relief = MoreUnavailable()
         if any(one.kind == "StatefulSet" and self._has_stuck_pod(one) for one in play.rollouts):
             return False
         if not (yield from play.finishes(relief)) or not relief.numbers:

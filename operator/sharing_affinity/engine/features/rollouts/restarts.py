@@ -37,7 +37,7 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.job_owners import job_of
-from sharing_affinity.engine.workloads.objects import revision_of, service_of
+from sharing_affinity.engine.workloads.objects import Revision, revision_of, service_of
 from sharing_affinity.engine.workloads.reader import RECENT
 from sharing_affinity.locks import DeviceId, Hold
 
@@ -346,26 +346,27 @@ class Restarts:
 
     def _follow_neighbours(self, now: float) -> None:
         """Keep the shares of a quick rollout while a slower one is on its way to the same device."""
-        state, objects, is_starting = self._state, self._state.workload_objects, dict[Ref, bool]()
+        state, starting = self._state, dict[Ref, set[Revision]]()
         for kept in self._all():
             if not kept.until() - KEPT_FOR / 2 < now < kept.until():
                 continue
             claims = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(kept.devices[0]).holds)
-            pods = (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ()))
-            for other in {one for one in map(service_of, pods) if one and one != kept.owner}:
-                if other not in is_starting:
-                    is_starting[other] = objects.has_revisions(other) and self._has_starting_pod(other, now)
-                if is_starting[other]:
-                    kept.progress.until = max(kept.progress.until, now)
+            for pod in (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ())):
+                if (other := service_of(pod)) is not None and other != kept.owner:
+                    if other not in starting:
+                        starting[other] = self._starting(other, now)
+                    if starting[other] - {revision_of(pod)}:
+                        kept.progress.until = max(kept.progress.until, now)
 
-    def _has_starting_pod(self, workload: Ref, now: float) -> bool:
-        objects = self._state.workload_objects
+    def _starting(self, workload: Ref, now: float) -> set[Revision]:
+        """Find the revisions of the pods that have a node, and are not available yet."""
+        objects, found = self._state.workload_objects, set[Revision]()
         min_ready = getattr(objects.views.get(workload), "min_ready", 0)
-        for pod in objects.pods_of(workload):
+        for pod in objects.pods_of(workload) if objects.has_revisions(workload) else ():
             since = parse_time(pod.replica.ready_since if pod.ready else pod.started) or -inf
             if pod.node_name and not _ends(pod) and now < since + (min_ready if pod.ready else STARTING):
-                return True
-        return False
+                found.add(revision_of(pod))
+        return found
 
     def _forget_down_nodes(self, now: float) -> None:
         """Await no pod on a node that is down, and keep no device there."""

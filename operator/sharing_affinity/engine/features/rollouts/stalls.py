@@ -7,7 +7,6 @@ now and then.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from math import inf
@@ -36,6 +35,7 @@ class _Observed:
     changed_at: float
     look_at: float
     rolls: bool
+    is_outdated: bool = False
     judged_at: float = -inf
     finding: Finding | None = None
     advised: Advised = field(default_factory=Advised)
@@ -59,8 +59,6 @@ class Stalls:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._objects = state, placer, state.workload_objects
         self._observed: dict[Ref, _Observed] = {}
-        self._rolling: Counter[str] = Counter()
-        """The observed workloads with several revisions, by namespace."""
 
     @property
     def busy(self) -> bool:
@@ -68,7 +66,7 @@ class Stalls:
 
     def is_concerned(self, workload: Ref) -> bool:
         """Check whether a message for the pods of a workload may name a rollout."""
-        return workload.namespace in self._rolling or self._objects.has_revisions(workload)
+        return workload.namespace in self._objects.rolling
 
     def offer(self, pod: Pod, now: float) -> None:
         """A pod found no node."""
@@ -76,19 +74,24 @@ class Stalls:
         if workload is not None and workload not in self._observed and self.is_concerned(workload):
             self._observe(workload, now, now + SETTLE)
 
+    def follow(self, before: Pod | None, pod: Pod | None) -> None:
+        """Withhold a finding from the moment at which a pod of its workload begins to end."""
+        ends = self._observed and before and not before.meta.deleting and (pod is None or pod.meta.deleting)
+        if before and ends and (workload := service_of(before)) in self._observed:
+            self._observed[workload].is_outdated = True
+
     def known(self, pod: Pod) -> Finding | None:
         """The result of the last judgement."""
         workload = service_of(pod) if self._observed and not pod.group else None
         if workload not in self._observed or self._state.reservations.awaits_victims(pod):
             return None
         observed = self._observed[workload]
-        return observed.finding if observed.rolls == self._objects.has_revisions(workload) else None
+        is_outdated = observed.is_outdated or observed.rolls != self._objects.has_revisions(workload)
+        return None if is_outdated else observed.finding
 
     def judge(self, pod: Pod, now: float) -> Finding | None:
         """Say which rollout a refused pod waits for, in the present state. Raises `NotReady`."""
-        if pod.group or (workload := service_of(pod)) is None:
-            return None
-        if not any(one.namespace == workload.namespace for one in self._objects.rolling()):
+        if pod.group or (workload := service_of(pod)) is None or not self.is_concerned(workload):
             return None
         return at_once(Verdict(self._state, self._placer, workload, -inf, now, Advised()).find())
 
@@ -101,9 +104,10 @@ class Stalls:
             before, observed.look_at = observed.finding, now + SETTLE
             steps, observed.judging = observed.judging, None
             waiters = [pod for pod in self._objects.pods_of(workload) if waits(self._state, pod)]
-            if not waiters or self._pods_of(workload) != observed.pods or not self.is_concerned(workload):
+            has_changed = observed.is_outdated or self._pods_of(workload) != observed.pods
+            if has_changed or not (waiters and self.is_concerned(workload)):
                 observed.finding = None
-                self._forget(workload)
+                del self._observed[workload]
                 if waiters and self.is_concerned(workload):
                     self._observe(workload, now, observed.look_at)
             elif steps or now >= observed.judged_at + observed.pause:
@@ -115,25 +119,22 @@ class Stalls:
             for pod in waiters if observed.finding != before else ():
                 self._state.pending.put(pod)
             if observed.rolls and observed.finding != before:
-                self._tell_neighbours(workload, now)
+                self._tell_neighbours(workload)
 
     def _observe(self, workload: Ref, now: float, look_at: float) -> None:
         rolls = self._objects.has_revisions(workload)
         self._observed[workload] = _Observed(self._pods_of(workload), now, look_at, rolls)
-        self._rolling += Counter({workload.namespace: int(rolls)})
 
-    def _forget(self, workload: Ref) -> None:
-        self._rolling -= Counter({workload.namespace: int(self._observed.pop(workload).rolls)})
-
-    def _tell_neighbours(self, workload: Ref, now: float) -> None:
-        """Have the other waiting workloads of the namespace judged again, or for the first time."""
+    def _tell_neighbours(self, workload: Ref) -> None:
+        """Renew the answers that may depend on a rollout: in its namespace, and for closed devices."""
         state = self._state
-        for key in [key for key in state.pending if key[0] == workload.namespace]:
-            if (other := service_of(pod := state.pods[key])) in self._observed:
-                if not self._observed[other].rolls:
-                    self._observed[other].judged_at, self._observed[other].proved = -inf, (None, -inf)
-            elif other is not None and waits(state, pod):
+        for key in [
+            k for k in state.pending if k[0] == workload.namespace or k in state.reservations.by_waiter
+        ]:
+            if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
                 state.pending.put(pod)
+                if other in self._observed:
+                    self._observed[other].judged_at, self._observed[other].proved = -inf, (None, -inf)
 
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
         since = max(observed.changed_at, observed.judged_at + SETTLE)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from itertools import islice
 from math import inf
 from typing import Final
 
@@ -19,7 +20,7 @@ from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.evaluations import Steps
-from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
+from sharing_affinity.engine.features.rollouts.clean_devices import need_on
 from sharing_affinity.engine.features.rollouts.course import Course, Courses, Rollout, waits
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.features.rollouts.remedies import Remedies
@@ -35,6 +36,7 @@ NEW: Final = 15.0
 FOR_EACH_POD: Final = 0.1
 """Seconds for which a result stands, for each pod that was played. So large rehearsals are rare."""
 _STAYING: Final = (Course.PAUSED, Course.ON_DELETE)
+_KNOWN: Final = (Course.GOES_ON, Course.STANDS)
 
 
 @dataclass(slots=True)
@@ -65,6 +67,9 @@ class Verdict:
         with suppress(Abort, NodeError):
             if self.own is not None and self.own.course is Course.GOES_ON:
                 return self._unready(self.own)
+            if self.own is not None and self.own.course is Course.HELD:
+                pod = min(pod.meta.name for pod in self.own.old if waits(self._state, pod))
+                return Cause.OLD_POD_WAITS(workload=self.own.title, pod=pod)
             if self._waiters:
                 return (yield from self._finding())
         return None
@@ -84,15 +89,15 @@ class Verdict:
             else:
                 moving = []
         if moving:
-            first = yield from self._in_the_way([one for one in moving if one.waiters or own])
+            first = yield from self._in_the_way(one for one in moving if one.course in _KNOWN)
             return Cause.OTHER_ROLLOUT(workload=first.title) if first else None
         if own is None:
             if first := (yield from self._in_the_way(standing)):
                 name = f"{first.kind.lower()}/{first.workload.name}"
                 return Cause.OTHER_STALLED(workload=first.title, name=name)
             return None
-        if own.course in (Course.UNKNOWN, Course.ON_DELETE):
-            return (yield from self._without_verdict(own))
+        if own.course in (Course.UNKNOWN, Course.ON_DELETE) and not (yield from self._fits_alone(own)):
+            return None
         advised = self._advised
         rollouts = tuple((one.workload, one.course, one.missing, one.unavailable) for one in (own, *standing))
         if rollouts != advised.rollouts or self._now >= advised.until:
@@ -116,7 +121,9 @@ class Verdict:
     def _others(self) -> Steps[list[Rollout]]:
         """Find the rollouts that may free room for the workload, or for one that could then free some."""
         objects, found = self._state.workload_objects, list[Rollout]()
-        left = {one: {pod.node_name for pod in objects.pods_of(one)} for one in objects.rolling()}
+        # Those two kinds have a second revision only when their first old pod has gone.
+        replacing = self._with_ending_pods("StatefulSet", "DaemonSet").union(*objects.rolling.values())
+        left = {one: {pod.node_name for pod in objects.pods_of(one)} for one in sorted(replacing)}
         left.pop(self._workload, None)
         waiting = [self._waiters[0]]
         while left and waiting:
@@ -135,6 +142,10 @@ class Verdict:
                 yield
         return found
 
+    def _with_ending_pods(self, *kinds: str) -> set[Ref]:
+        ending = (pod for key in self._state.terminating if (pod := self._state.pods[key]).claims)
+        return {one for one in map(service_of, ending) if one is not None and one.kind in kinds}
+
     def _stands(self, rollout: Rollout) -> bool:
         if rollout.course is not Course.STANDS or self._gets_help(rollout.waiters):
             return False
@@ -149,8 +160,7 @@ class Verdict:
         """Take the pods away that end anyway. Returns whether the workload then has room."""
         state, matching = self._state, rehearsal.matching_nodes()
         victims = {uid for plan in state.reservations.by_waiter.values() for uid in plan.victims}
-        shrinking = {service_of(state.pods[key]) for key in state.terminating}
-        for workload in sorted(one for one in shrinking if one and one.kind == "StatefulSet"):
+        for workload in sorted(self._with_ending_pods("StatefulSet")):
             victims.update(pod.meta.uid for pod in self._courses.surplus(workload))
         for name, node in list(state.nodes.items()):
             pods = list(filter(None, map(state.pods.get, rehearsal.pods_on(name))))
@@ -214,36 +224,47 @@ class Verdict:
     def _in_the_way(self, rollouts: Iterable[Rollout]) -> Steps[Rollout | None]:
         """Find a rollout of the namespace whose old pods keep the workload out.
 
-        If the workload does not roll itself, there has to be room for it after that rollout.
+        If the workload does not roll itself, there has to be room for it after that rollout. Without a
+        waiting pod of the rollout to play, equal values have to do.
         """
         near = [one for one in rollouts if one.workload.namespace == self._workload.namespace]
+        if self.own is None:
+            near = [one for one in near if one.waiters or self._has_equal_values(one)]
         with self._rehearsal(near) as rehearsal:
             for pod in (pod for rollout in near for pod in (*rollout.old, *rollout.ending)):
                 rehearsal.leave([pod])
                 yield from rehearsal.pause()
             for rollout in near if self.own is None else ():
-                if not (yield from rehearsal.replace(rollout)):
+                if rollout.waiters and not (yield from rehearsal.replace(rollout)):
                     return None
             node = rehearsal.fits(self._waiters[0]) if near else ""
         there = (one for one in near if any(pod.node_name == node for pod in one.old))
         return next(there, near[0]) if node else None
 
-    def _without_verdict(self, own: Rollout) -> Steps[Finding | None]:
+    def _has_equal_values(self, rollout: Rollout) -> bool:
+        """Check whether the new pods of a rollout have the locks that the waiting pod would set."""
+        state, old = self._state, {pod.key for pod in (*rollout.old, *rollout.ending)}
+        new = (pod for pod in state.workload_objects.pods_of(rollout.workload) if pod.key not in old)
+        uids = (claim.meta.uid for pod in islice(new, 8) for claim in state.claims_of(pod))
+        values = {(device[0], hold.keys) for uid in uids for device, hold in state.ledger.holds_of(uid)}
+        if (node := state.nodes.get(rollout.old[0].node_name)) is None:
+            return False
+        need = need_on(state, self._placer, self._waiters[0], node, 1, self._now)
+        return need is not None and need.values <= values
+
+    def _fits_alone(self, own: Rollout) -> Steps[bool]:
         with self._rehearsal(()) as rehearsal:
             for pod in (*own.old, *own.ending):
                 rehearsal.leave([pod])
                 yield from rehearsal.pause()
-            node = self._state.nodes.get(rehearsal.fits(own.waiters[0]))
-        if node is None:
-            return None
-        devices = CleanDevices(self._state, self._placer, [own], node, self._now).with_rivals()
-        devices.add(own.waiters[0], len(own.waiters))
-        return Cause.OWN_OLD_PODS(workload=own.title, pods=len(own.old), devices=max(devices.count, 1))
+            return bool(rehearsal.fits(own.waiters[0]))
 
 
 def _stopped(own: Rollout, sharers: Sequence[Rollout], advice: str) -> Finding | None:
     if not advice:
         return None
+    if own.course in (Course.UNKNOWN, Course.ON_DELETE):
+        return Cause.OWN_OLD_PODS(workload=own.title, pods=len(own.old), remedies=advice)
     if own.course is Course.PAUSED:
         return Cause.PAUSED_ROLLOUT(name=own.workload.name)
     others = f"; old pods of {titles(sharers)} are in the way too" if sharers else ""
