@@ -4,8 +4,8 @@ import asyncio
 import time
 
 from e2e.api import STRATEGIC_PATCH
-from harness.real_controllers.manifests import ENDS, EXITS, STARTS
-from harness.real_controllers.record import has_finished, image_of, name_of, namespace_of, uid_of
+from harness.real_controllers.manifests import ENDS, EXITS, STARTS, WARMS
+from harness.real_controllers.record import has_finished, image_of, name_of, namespace_of, owner_of, uid_of
 from harness.real_controllers.steps import BROKEN
 from harness.week.feed import insist
 from harness.week.kubelets import Kubelets
@@ -14,7 +14,7 @@ from harness.week.kubelets import Kubelets
 class SlowKubelets(Kubelets):
     def __init__(self, client):
         super().__init__(client)
-        self._failing, self._slow, self._hanging = set(), {}, {}
+        self._failing, self._slow, self._hanging, self._warm_at = set(), {}, {}, {}
 
     def slow_down(self, pod, seconds):
         """Let one pod take longer to end than the others of its workload."""
@@ -54,6 +54,11 @@ class SlowKubelets(Kubelets):
         while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
             await asyncio.sleep(1)
         await self._there(node)
+        if seconds := _seconds(pod, WARMS):
+            warm_at = self._warm_at.setdefault((node, owner_of(pod)), time.monotonic() + seconds)
+            await asyncio.sleep(warm_at - seconds / 2 - time.monotonic())
+            await self._report(pod, "Running", ready=False)
+            await asyncio.sleep(warm_at - time.monotonic())
         await self._report(pod, "Running", ready=not self._fails(pod))
 
     def _fails(self, pod):

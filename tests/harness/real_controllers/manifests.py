@@ -7,6 +7,8 @@ HISTORY = "example.com/history"
 STARTS, ENDS = "example.com/starts", "example.com/ends"
 EXITS = "example.com/exits"
 """The exit code of a pod that is deleted, and the seconds by which its end is dated back."""
+WARMS = "example.com/warms"
+"""Further seconds that a workload takes to start on a node: it pulls its image, and then fills a cache."""
 GPU = "gpu"
 SIZE = {"Deployment": "replicas", "StatefulSet": "replicas", "Job": "parallelism"}
 """The field that scales each kind."""
