@@ -54,6 +54,10 @@ def size_of(record, workload, version=inf):
 
 
 def is_old(pod, workload):
+    """Tell whether a rollout has to replace a pod. The members below a partition stay as they are."""
+    partition = workload["spec"].get("updateStrategy", {}).get("rollingUpdate", {}).get("partition")
+    if partition and int(name_of(pod).rpartition("-")[2]) < partition:
+        return False
     return revision_of(pod) != revision_of(workload["spec"]["template"])
 
 
@@ -71,6 +75,12 @@ def is_complete(record, app, version=inf):
 def is_moving(record, app, version=inf):
     """Tell whether a kubelet is starting or ending a pod."""
     return any(ends(pod) or (node_of(pod) and not runs(pod)) for pod in record.pods(app, version))
+
+
+def missing_replicas(workload, size, pods):
+    """Count the unavailable replicas. Two pods of a DaemonSet on one node are one replica."""
+    available = list(filter(is_available, pods))
+    return max(0, size - len(set(map(node_of, available)) if workload["kind"] == "DaemonSet" else available))
 
 
 def pending_pods(record, app, version=inf):

@@ -1,6 +1,7 @@
 """Plays situations side by side on one control plane, and reports what the judge has found."""
 
 import asyncio
+from collections import defaultdict
 from functools import partial
 
 from harness.real_controllers.lanes import side_by_side
@@ -10,14 +11,25 @@ from harness.real_controllers.rollouts.judge import breaches
 from harness.real_controllers.rollouts.player import RolloutPlayer
 from harness.real_controllers.timeline import timeline
 
+_CLOSING = ("--close-after=3", "--reopen-after=30")
+"""Flags with which devices close and open within a history."""
+
 
 def play(cluster, kubeconfig, situations, at_once, rest, apart=0, verbose=False):
-    """Print each situation that fails, or with ``verbose`` each one. Returns the `Figures`."""
-    figures = Figures()
+    """Print each situation that fails, or with ``verbose`` each one. Returns the `Figures`.
+
+    An operator has one mode of preemption, so the situations of each mode take turns.
+    """
+    figures, by_mode = Figures(), defaultdict(list)
     player, report = partial(RolloutPlayer, rest=rest), partial(_report, figures, verbose)
-    with Operator(kubeconfig, SHIPPED) as operator:
-        asyncio.run(side_by_side(cluster, operator, situations, player, report, at_once=at_once, apart=apart))
-    figures.faults += operator.faults
+    for situation in situations:
+        by_mode[situation.features.preemption].append(situation)
+    for mode, group in by_mode.items():
+        flags = () if mode == "off" else (f"--lock-preemption={mode}", *_CLOSING)
+        lanes = {"at_once": min(at_once, len(group)), "apart": apart}
+        with Operator(kubeconfig, (*SHIPPED, *flags)) as operator:
+            asyncio.run(side_by_side(cluster, operator, group, player, report, **lanes))
+        figures.faults += operator.faults
     return figures
 
 
@@ -31,7 +43,9 @@ def _report(figures, verbose, situation, record):
     figures.faults += faults
     if faults or verbose:
         print(
-            f"=== seed {situation.seed}: {situation.devices} device(s) of {situation.slots} slots on a node"
+            f"=== seed {situation.seed}: devices of {situation.slots} slots,",
+            f"preemption {situation.features.preemption},",
+            f"new subnets {situation.release}, slow starts {situation.slow}",
         )
         print(*faults, *(f"simulate: {trial.forecast or 'no warning'}" for trial in record.trials), sep="\n")
         print("beat version", *timeline(record), f"=== end of seed {situation.seed}", sep="\n")

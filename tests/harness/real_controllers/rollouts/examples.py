@@ -1,7 +1,12 @@
 """Fixed situations. Together they need each remedy for each kind of workload."""
 
+from harness.real_controllers.features import Features
 from harness.real_controllers.rollouts.situations import (
+    API,
+    BATCH,
+    DB,
     IMAGE,
+    NEW,
     SETTING,
     SHARER,
     UNDO,
@@ -9,31 +14,60 @@ from harness.real_controllers.rollouts.situations import (
     Situation,
     app,
     at_limit,
+    job,
     nodes,
     rolling,
     start,
     waiter,
 )
-from harness.real_controllers.steps import Step
+from harness.real_controllers.steps import BY_DEVICE, Step
 
 
 def _web(count, kind, replicas, **options):
     return (*nodes(count), *start(WEB, app(kind, replicas, **options)))
 
 
-def _members(count, each):
+def _members(count, each, **spec):
     """Grow a StatefulSet node by node, so that each device has the same number of its pods."""
-    steps = list(_web(1, "StatefulSet", each))
+    steps = list(_web(1, "StatefulSet", each, **spec))
     for number in range(1, count):
         steps += [Step("cordon", f"n{number - 1}"), Step("add_node", f"n{number}")]
         steps += [Step("scale_up", WEB, each), Step("until_settled")]
     return (*steps, *(Step("uncordon", f"n{number}") for number in range(count - 1)))
 
 
+def _parallel(unavailable, partition=0):
+    bounds = {"maxUnavailable": unavailable, "partition": partition}
+    return _members(3, 2, podManagementPolicy="Parallel", updateStrategy={"rollingUpdate": bounds})
+
+
+def _opposite(count):
+    """Let two Deployments share each device half and half. They come to the devices in opposite orders."""
+    names, empty = (
+        [f"n{number}" for number in range(count)],
+        app("Deployment", 0, by_device=True, strategy=rolling(2, 2)),
+    )
+    steps = [*nodes(count), *(Step("cordon", node) for node in names)]
+    for name, order in ((WEB, names), (API, names[::-1])):
+        steps.append(Step("start", name, empty))
+        for node in order:
+            steps += [Step("uncordon", node), Step("scale_up", name, 2, pause=2)]
+            steps += [Step("until_settled"), Step("cordon", node)]
+    return (*steps, *(Step("uncordon", node) for node in names))
+
+
+def _beside_job(parallelism, completions):
+    return (*_THREE, Step("add_node", "n1"), *start(BATCH, job(parallelism, completions)))
+
+
 _THREE = _web(1, "Deployment", 3)
 _RECREATED = _web(1, "Deployment", 6, strategy={"type": "Recreate"})
 _AGENTS = (*_web(2, "DaemonSet", 2), *start(SHARER, app("Deployment", 6)))
 _SURGING = _web(2, "DaemonSet", 2, updateStrategy=rolling(1, 0))
+_CAREFUL = _web(2, "Deployment", 8, strategy=rolling(0, 1))
+_CHART = (*_web(1, "Deployment", 2), *start(API, app("Deployment", 2)), *start(DB, app("Deployment", 2)))
+_WITH_DB = (*_web(1, "Deployment", 2), *start(DB, app("Deployment", 2, strategy={"type": "Recreate"})))
+_ALL = dict.fromkeys((WEB, API, DB), NEW)
 
 EXAMPLES = (
     # Chance decides which old pods go, so this rollout may stop at any step, or finish.
@@ -51,4 +85,44 @@ EXAMPLES = (
     Situation("surge", 4, _SURGING, remedy="stop_surging", from_dump=True),
     Situation("limit", 4, (*_THREE, *at_limit(1)), remedy="raise_limit"),
     Situation("limitdevices", 4, (*_AGENTS, *at_limit(0)), remedy="do_all", from_dump=True),
+    # Two new members start slowly, and the third fits only after the next step of the controller.
+    Situation("parallel", 2, _parallel(3), slow={WEB: 15}, finishes=True),
+    # The Job's next pod would keep its device locked, if that were not closed.
+    Situation(
+        "closed",
+        4,
+        _beside_job(2, 3),
+        Features(preemption="evict", repack=False),
+        job_seconds=6,
+        finishes=True,
+        says={WEB: "the operator has closed"},
+    ),
+    Situation("opposite", 4, _opposite(4), release={WEB: NEW, API: NEW}, finishes=True),
+    Situation(
+        "chart",
+        16,
+        _CHART,
+        release=_ALL,
+        remedy="add_devices",
+        frees_all=True,
+        says=dict.fromkeys(_ALL, "add 1 clean device(s)"),
+    ),
+    Situation(
+        "blocked",
+        4,
+        _WITH_DB,
+        release={WEB: NEW, DB: NEW},
+        remedy="use_recreate",
+        frees_all=True,
+        says={DB: "old pods of Deployment web are in the way"},
+    ),
+    Situation("annotation", 4, _CAREFUL, remedy="set_max_unavailable", says={WEB: f"with {BY_DEVICE}=true"}),
+    Situation("node", 4, (*_THREE, Step("add_node", "n1"), Step("cordon", "n1")), remedy="uncordon_nodes"),
+    Situation("device", 4, (*_THREE, Step("plug_cordoned", "n0")), remedy="uncordon_devices", from_dump=True),
+)
+LONG_EXAMPLES = (
+    Situation("job", 4, _beside_job(1, 2), job_seconds=15, finishes=True),
+    Situation("chartdown", 16, _CHART, release=_ALL, remedy="do_all"),
+    Situation("parallelstops", 2, _parallel(1), remedy="set_max_unavailable"),
+    Situation("partition", 2, _parallel(1, partition=2), remedy="delete_old_pods"),
 )

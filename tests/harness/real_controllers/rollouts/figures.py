@@ -4,31 +4,42 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from harness.real_controllers import progress
-from harness.real_controllers.rollouts.judge import finished
-from harness.real_controllers.rollouts.situations import WAITER, WEB
+from harness.real_controllers.rollouts.situations import WAITER
+from harness.real_controllers.rollouts.trials import closings, stopped
 
 
 @dataclass
 class Figures:
-    """``in_vain`` has the seeds whose rollout finished despite a warning."""
+    """``in_vain`` has the seeds whose rollouts finished despite a warning."""
 
     outcomes: Counter = field(default_factory=Counter)
     remedies: Counter = field(default_factory=Counter)
-    beside_waiter: int = 0
+    changes: Counter = field(default_factory=Counter)
     in_vain: list = field(default_factory=list)
     faults: list = field(default_factory=list)
 
     def count(self, record, trial):
-        kind, done = record.workload(WEB)["kind"], finished(record, trial)
-        self.outcomes[kind, "finished" if done else "stopped", trial.warning or "nothing"] += 1
-        self.beside_waiter += bool(progress.pending_pods(record, WAITER, trial.began))
-        if done and trial.warning:
-            self.in_vain.append(trial.situation.seed)
-        if trial.remedy:
-            self.remedies[kind, trial.remedy.action] += 1
+        situation, left = trial.situation, stopped(record, trial)
+        for name in trial.names:
+            end = "stopped" if name in left else "finished"
+            self.outcomes[record.workload(name)["kind"], end, trial.warning or "nothing"] += 1
+        circumstances = {
+            f"of {len(trial.names)} workload(s)": True,
+            "beside a waiting pod": progress.pending_pods(record, WAITER, trial.began),
+            "beside a Job": situation.job_seconds,
+            "with a closed device": any(closings(record)),
+            "with a slow start": situation.slow,
+        }
+        self.changes.update(text for text, holds in circumstances.items() if holds)
+        if trial.warning and not left:
+            self.in_vain.append(situation.seed)
+        if remedy := trial.remedy:
+            actions = ["annotate"] * bool(remedy.annotated) + [step.action for step in remedy.steps]
+            self.remedies[record.workload(remedy.owner)["kind"], ", ".join(actions)] += 1
 
     def __str__(self):
-        lines = [f"{self.outcomes.total()} rollouts, {self.beside_waiter} beside a waiting pod"]
+        lines = [f"{number:5} changes {text}" for text, number in sorted(self.changes.items())]
+        lines.append(f"{self.outcomes.total()} rollouts")
         for (kind, end, warning), number in sorted(self.outcomes.items()):
             lines.append(f"{number:5} {kind} {end}; simulate said: {warning}")
         lines.append(f"{len(self.in_vain)} warnings in vain: seeds {self.in_vain}")

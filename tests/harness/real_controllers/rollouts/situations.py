@@ -4,13 +4,16 @@ The operator places all pods. Devices become part-full as in use: the workload s
 """
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from harness.real_controllers.steps import SMALL, WITH_BOUNDS, App, History, Step
 
-WEB, SHARER, WAITER = "web", "clients", "waiter"
+WEB, API, DB = "web", "api", "db"
+SHARER, WAITER, BATCH = "clients", "waiter", "batch"
 OLD, NEW, OTHER = "old", "new", "other"
 SETTING, IMAGE, UNDO = "setting", "image", "undo"
+LOW, USUAL = 1, 2
+"""Priorities."""
 _MOST_PODS = {"Deployment": 32, "StatefulSet": 12, "DaemonSet": 32}
 
 
@@ -20,16 +23,31 @@ class Situation(History):
 
     devices: int = 1
     changes: tuple = (SETTING,)
+    release: dict = field(default_factory=lambda: {WEB: NEW})
+    """The workloads that one apply changes, with their new subnets. With None, only the image changes."""
+    slow: dict = field(default_factory=dict)
+    """The seconds that the first new pods of a workload take to become ready on each node."""
+    job_seconds: float = 0
+    """From the change on, the oldest pod of the Job `batch` succeeds at this interval."""
     from_dump: bool = False
     """Whether `simulate` reads a dump instead of the cluster."""
     finishes: bool = False
-    """Whether each rollout has to finish by itself, without a warning."""
+    """Whether each rollout has to finish by itself, and without a warning unless it waits for a Job."""
     remedy: str = ""
     """The action of a remedy that the operator has to name. If empty, the seed chooses."""
+    frees_all: bool = False
+    """Whether the remedy has to finish the rollouts that it does not name, too."""
+    says: dict = field(default_factory=dict)
+    """For a workload, a text that one of its pods has to be told."""
 
 
 def app(kind, replicas, subnet=OLD, by_device=False, times=(0.2, 0.5), **spec):
-    return App(kind, subnet, replicas, 1, SMALL, False, False, *times, spec, by_device)
+    return App(kind, subnet, replicas, USUAL, SMALL, False, False, *times, spec, by_device)
+
+
+def job(parallelism, completions, subnet=BATCH):
+    """Make a Job whose pods overlap, as those of a CronJob do."""
+    return app("Job", parallelism, subnet, completions=completions)
 
 
 def rolling(surge, unavailable):
@@ -65,7 +83,7 @@ def draw(seed):
         own = room - shared
     by_device = kind == "Deployment" and pick.random() < 0.5
     times = pick.choice((0.2, 0.5, 1.5)), pick.choice((0.5, 1, 2))
-    web = start(WEB, app(kind, own, OLD, by_device, times, **_strategy(pick, kind)))
+    web = start(WEB, app(kind, own, OLD, by_device, times, **strategy(pick, kind)))
     sharer = start(SHARER, app("Deployment", shared)) if shared else []
     steps = nodes(count) + (web + sharer if kind == "DaemonSet" or pick.random() < 0.5 else sharer + web)
     name, peak = (SHARER, shared) if kind == "DaemonSet" else (WEB, own)
@@ -89,7 +107,7 @@ def _cluster(pick, kind):
             return count, devices, slots, spare
 
 
-def _strategy(pick, kind):
+def strategy(pick, kind):
     if kind == "Deployment":
         others = [rolling(*bounds) for bounds in ((1, 0), (0, 1), (1, 1), ("50%", "50%"), ("100%", 0))]
         return pick.choices(
