@@ -7,7 +7,7 @@ from harness.real_controllers.features import Features
 from harness.real_controllers.moves import PLAN
 from harness.real_controllers.rollouts import judge, releases, trials
 from harness.real_controllers.rollouts.remedies import remedies_in
-from harness.real_controllers.rollouts.situations import LOW, USUAL, Situation, draw, rolling
+from harness.real_controllers.rollouts.situations import IMAGE, LOW, SETTING, USUAL, Situation, draw, rolling
 from harness.real_controllers.steps import BY_DEVICE, Step
 from harness.real_controllers.stories import Story
 
@@ -317,3 +317,8 @@ def test_the_annotation_belongs_to_each_remedy():
 @pytest.mark.parametrize("drawing", [draw, releases.draw])
 def test_a_seed_fixes_the_situation(drawing):
     assert list(map(drawing, range(100))) == list(map(drawing, range(100)))
+
+
+def test_the_seeds_vary_the_change_and_the_devices_of_a_node():
+    drawn = {(one.changes, one.devices) for one in map(draw, range(100))}
+    assert drawn == {((change,), devices) for change in (SETTING, IMAGE) for devices in (1, 2)}

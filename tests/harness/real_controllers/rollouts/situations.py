@@ -94,7 +94,9 @@ def draw(seed):
     if seed >= WITH_BOUNDS:
         steps += at_limit(0 if kind == "DaemonSet" else pick.choice((0, 2, 5)))
     change = SETTING if pick.random() < 0.8 else IMAGE
-    return Situation(seed, slots, tuple(steps), devices, (change,), from_dump=pick.random() < 0.5)
+    return Situation(
+        seed, slots, tuple(steps), devices=devices, changes=(change,), from_dump=pick.random() < 0.5
+    )
 
 
 def _cluster(pick, kind):
