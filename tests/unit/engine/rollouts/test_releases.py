@@ -68,6 +68,28 @@ def test_a_pending_pod_with_equal_values_needs_no_device_of_its_own():
     assert remedies(world)[0] == "add 1 clean device(s)"
 
 
+@pytest.mark.parametrize(("subnet", "ends_pods"), [("b", False), ("c", True)])
+def test_a_pending_pod_with_equal_values_takes_the_share_that_has_expired(subnet, ends_pods):
+    world = Rolling(*nodes("n1"))
+    world.declare("Deployment", replicas=4, strategy=rolling(0, 1))
+    world.fill("a", n1=3)
+    assert not world.start("rival", subnet)
+    assert not world.replica("web-new", "b")
+    assert remedies(world)[1:] == [unavailable(4), recreate(4)] * ends_pods
+
+
+def test_the_shares_that_are_still_kept_change_no_remedy():
+    world = release(["api", "web"], ("n1", "n2"), each=1, slots="2")
+    for name, pod in (("api", "api-0"), ("web", "web-1")):
+        world.declare("Deployment", name, replicas=2, strategy=rolling(0, 1))
+        world.terminate(pod)
+        world.end(pod)
+    first = remedies(world)
+    world.wait(60)
+    assert len(first) == 3
+    assert remedies(world) == first
+
+
 def test_a_rollout_on_other_devices_is_not_named_but_competes():
     world = Rolling(*nodes("n1", "n2"))
     for name, node in (("web", "n1"), ("api", "n2")):

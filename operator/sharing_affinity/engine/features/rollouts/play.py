@@ -86,7 +86,7 @@ class _Stage:
     state: ClusterState
     rehearsal: Rehearsal
     relief: Relief
-    needed: Sequence[Part]
+    parts: Sequence[Part]
     queue: list[Part]
     holders: Counter[tuple[DeviceId, ...]]
     """The old pods of all parts by their devices. It is empty if there is only one part."""
@@ -106,7 +106,7 @@ class _Stage:
 
     def _arrive(self, part: Part) -> bool:
         for name in list(part.has_room):
-            if not part.kept[name] and any(other.unplaced and other.kept[name] for other in self._with(part)):
+            if not part.kept[name] and any(other.unplaced and other.kept[name] for other in self.parts):
                 continue
             node = self.state.nodes.get(name)
             if (node or name == ANY_NODE) and (move := self.rehearsal.arrive(node, like=part.waiter)):
@@ -122,7 +122,7 @@ class _Stage:
         part.kept.update(pod.node_name for pod in leaving if pod.node_name)
         # Only their nodes have more room. A lock limit, or at the end rules between pods, may open others.
         anywhere = self.rehearsal.is_limited or not (part.old or self.rehearsal.is_local)
-        for other in self._with(part):
+        for other in self.parts:
             other.has_room |= {ANY_NODE if anywhere else pod.node_name: None for pod in leaving}
         return bool(leaving)
 
@@ -135,13 +135,9 @@ class _Stage:
             self.holders[old[-1].devices] -= 1
         return old.pop().pod
 
-    def _with(self, part: Part) -> Sequence[Part]:
-        """The parts that may get the room which a part leaves. It is kept against the others."""
-        return self.needed if part in self.needed else [part]
-
 
 class Play:
-    """``rollouts`` have to finish, and ``rivals`` only compete for new room.
+    """``rollouts`` have to finish, and ``rivals`` only compete for the room that is not kept.
 
     ``by_device``: as if all old pods asked for deletion costs. Methods raise what `Rehearsal` raises.
     """
@@ -199,7 +195,7 @@ class Play:
             waiting = [(pod, part) for part in parts for pod in part.rollout.waiters] if parts[1:] else []
             waiting.sort(key=lambda one: (-one[0].priority, one[0].meta.created, one[0].key))
             holders = Counter(one.devices for part in parts for one in part.old if parts[1:])
-            stage = _Stage(self._state, rehearsal, relief, needed, [part for _, part in waiting], holders)
+            stage = _Stage(self._state, rehearsal, relief, parts, [part for _, part in waiting], holders)
             while stopped := [part for part in needed if part.unplaced]:
                 moved = False
                 for part in parts[first:] + parts[:first]:

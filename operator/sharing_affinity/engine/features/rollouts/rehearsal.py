@@ -296,11 +296,14 @@ class Rehearsal:
         return attempt and attempt.overriding(self._is_void)
 
     def _is_void(self, reservation: Reservation) -> bool:
-        """Name the plans of the rollout's own pods, and reservations on devices that stand for new ones."""
-        is_own = reservation.pod and service_of(self._state.pods[reservation.pod]) in map(
-            service_of, self._waiters
-        )
-        return is_own or not self._cleaned.isdisjoint(reservation.devices)
+        """Name what is reserved for the played workloads, and on devices that stand for new ones.
+
+        The shares that they have left so far expire while they wait.
+        """
+        owner = service_of(self._state.pods[reservation.pod]) if reservation.pod else reservation.owner
+        is_played = owner is not None and owner in map(service_of, self._waiters)
+        is_void = is_played and (reservation.pod or (len(self._waiters) > 1 and expires(reservation)))
+        return bool(is_void) or not self._cleaned.isdisjoint(reservation.devices)
 
     def _is_lost(self, device: DeviceId) -> bool:
         """Check whether a device is empty, and so goes to the pod of higher priority that has closed it."""

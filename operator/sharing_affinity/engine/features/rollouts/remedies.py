@@ -14,6 +14,7 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.features.rollouts import wording
 from sharing_affinity.engine.features.rollouts.clean_devices import (
@@ -95,9 +96,10 @@ class Remedies:
         yield from self._add_devices(release, found)
         if self._own.course is Course.UNKNOWN:
             return found
-        alone = self._play([self._own], (), by_device)
+        rivals = [*self._rivals, *self._joining]
+        alone = self._play([self._own], [*self._release[1:], *rivals], by_device)
         if not (yield from self._end_pods(alone, found)) and len(self._release) > 1:
-            yield from self._end_pods(self._play(self._release, (), by_device), found)
+            yield from self._end_pods(self._play(self._release, rivals, by_device), found)
         return found
 
     def _play(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
@@ -207,6 +209,19 @@ class Remedies:
         return supply.count
 
     # --- remedies that end pods ---
+
+    @cached_property
+    def _joining(self) -> list[Rollout]:
+        """The pending pods with equal values, which may join the devices that the rollout empties."""
+        if (clean := self._clean) is None or (own := clean.own) is None:
+            return []
+        equal = [
+            pods for pods in self._pending if (need := clean.need_of(pods[0])) and need.values == own.values
+        ]
+        return [
+            Rollout(Ref("Pod", *pods[0].key), Course.STANDS, pods, (), (), len(pods))
+            for pods in equal[:PLAYED]
+        ]
 
     def _end_pods(self, play: Play, found: _Found) -> Steps[bool]:
         relief = MoreUnavailable()
