@@ -31,7 +31,7 @@ _ENDING_PODS = ("set_max_unavailable", "use_recreate", "stop_surging", "delete_o
 _AND = re.compile(r" and (?=(?:set|use|delete|uncordon|add|have) )")
 _DOWN = re.compile(r" \(up to (\d+) replica\(s\) down\)$")
 _ANNOTATE = re.compile(
-    rf"; annotate the pods of (.+) with {re.escape(BY_DEVICE)}=true; once they have a deletion cost, "
+    rf"(?:, or )?annotate the pods of (.+) with {re.escape(BY_DEVICE)}=true; once they have a deletion cost, "
 )
 _OWN_VERDICT = re.compile(r"the rollout of \w+ ([\w.-]+) cannot finish")
 _OTHER_VERDICT = re.compile(r"old pods of \w+ ([\w.-]+) are in the way, and its rollout cannot finish")
@@ -80,12 +80,12 @@ def in_the_way_in(message):
 
 
 def remedies_in(message, workload):
-    message = without_nodes(message)
-    if prefix := _ANNOTATE.search(message):
-        advice, annotated = message[prefix.end() :], _names(prefix[1])
-    else:
-        advice, annotated = message.rpartition("; ")[2], ()
-    return [_remedy(text, workload, annotated) for text in advice.split(", or ")]
+    """The annotation belongs to the remedies that follow it."""
+    first, *rest = _ANNOTATE.split(without_nodes(message))
+    found = [_remedy(text, workload, ()) for text in first.rpartition("; ")[2].split(", or ") if text]
+    return found + [
+        _remedy(text, workload, _names(rest[0])) for one in rest[1:] for text in one.split(", or ")
+    ]
 
 
 def _names(listed):
