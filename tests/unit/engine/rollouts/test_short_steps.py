@@ -1,6 +1,7 @@
 """A large rollout is rehearsed in short steps, which leave the state as it was."""
 
 from itertools import count
+from random import Random
 
 import pytest
 from harness.rollout_dumps import rolling
@@ -74,4 +75,27 @@ def test_objects_may_go_between_two_steps(monkeypatch, steps, gone):
     else:
         world.release("web-0")
     world.wait(30)
+    assert world.engine.fingerprint() == world.restarted().engine.fingerprint()
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_the_objects_of_other_rollouts_may_go_between_two_steps(monkeypatch, seed):
+    pick, world = Random(seed), Rolling(*nodes("n0", "n1", "spare", slots="2"))
+    world.show({**world.objects["Node", "", "spare"], "spec": {"unschedulable": True}})
+    for name in ("web", "api"):
+        world.declare("Deployment", name, replicas=2, strategy=rolling(1, 0))
+        assert all(world.replica(f"{name}-{number}", "a", node=f"n{number}") for number in range(2))
+    assert not any(world.replica(name, "b") for name in ("web-new", "api-new", "db-new"))
+    world.now += 3
+    monkeypatch.setattr(rehearsal, "STEP", 1)
+    for _ in range(pick.randrange(200)):
+        one_step(world)
+    for name in pick.sample(["api-0", "api-new", "db-new", "n1", "spare"], 2):
+        if "-" in name:
+            world.release(name)
+        else:
+            world.gone("ResourceSlice", f"{name}-dev")
+            world.gone("Node", name)
+    monkeypatch.undo()
+    world.wait(6)
     assert world.engine.fingerprint() == world.restarted().engine.fingerprint()

@@ -10,8 +10,9 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts import wording
 from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices, higher_limits, rivals_of
+from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
 from sharing_affinity.engine.features.rollouts.course import Rollout, targets
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal, Uncordoned
+from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState

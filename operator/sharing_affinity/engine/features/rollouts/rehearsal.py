@@ -11,14 +11,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
-from typing import Final, NamedTuple
+from typing import Final
 
-from sharing_affinity.api import Claim, Node, Pod, RequestSpec
-from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.nodes import PodToleration
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.storage import NO_STORAGE
-from sharing_affinity.api.taints import Toleration
 from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.rollouts.cordons import Uncordoned, tolerating_cordons
 from sharing_affinity.engine.features.rollouts.course import Rollout
 from sharing_affinity.engine.placement import node_choice
 from sharing_affinity.engine.placement.attempt import Attempt
@@ -36,15 +34,9 @@ from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId, Hold
-from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
 
 STEP: Final = 40
 """Pods that leave or arrive between two pauses."""
-
-
-class Uncordoned(NamedTuple):
-    nodes: set[str]
-    devices: set[DeviceId]
 
 
 class Rehearsal:
@@ -172,15 +164,15 @@ class Rehearsal:
         if (attempt := self._attempt(mover)) is None:
             return None
         attempt = attempt.overriding(expires) if patient else attempt
-        if self.uncordoned is not None:
-            attempt = attempt.excluding(lambda device: any(self._cordons(like, "", [device])))
+        if (uncordoned := self.uncordoned) is not None:
+            attempt = attempt.excluding(lambda device: any(uncordoned.left(self._state, like, "", [device])))
         if (winner := self._winner(attempt, only)) is None:
             return None
         self._arrived += 1
         self._came.add(like.key)
         move = self._relocation.arrive(mover, attempt, winner)
-        if self.uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
-            self.uncordoned.nodes.update(self._cordons(like, move.node, ()).nodes)
+        if uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
+            uncordoned.nodes.update(uncordoned.left(self._state, like, move.node, ()).nodes)
         holds = {claim.meta.uid: self._state.ledger.holds_of(claim.meta.uid) for claim in mover.claims}
         self._note(move.node, partial(_put, self._world, attempt.pod, move.node, holds))
         return move
@@ -213,25 +205,10 @@ class Rehearsal:
         if self.uncordoned is None or attempt is None or (winner := self._winner(attempt, only)) is None:
             return False
         holds = tentative_holds(attempt.pod_claims.ours, winner.solution)
-        nodes, devices = self._cordons(like, winner.node.name, [device for device, _ in holds])
+        nodes, devices = self.uncordoned.left(self._state, like, winner.node.name, [one for one, _ in holds])
         self.uncordoned.nodes.update(nodes)
         self.uncordoned.devices.update(devices)
         return bool(nodes or devices)
-
-    def _cordons(self, like: Pod, node: str, devices: Sequence[DeviceId]) -> Uncordoned:
-        """Find the cordons of a node, of devices and of their nodes that still keep a pod out."""
-        state, gone = self._state, self.uncordoned or Uncordoned(set(), set())
-        found = Uncordoned({node}, set())
-        for device in devices:
-            pool = state.pools[device[:2]]
-            found.nodes.add(pool.node_name)
-            if any(
-                one.name == device[2] and CORDON.key in (t.key for t in one.taints) for one in pool.devices
-            ):
-                found.devices.add(device)
-        is_exempt = any(one.tolerates(UNSCHEDULABLE_TAINT) for one in like.tolerations)
-        nodes = {name for name in found.nodes if name in state.nodes and state.nodes[name].unschedulable}
-        return Uncordoned(set() if is_exempt else nodes - gone.nodes, found.devices - gone.devices)
 
     def _winner(self, attempt: Attempt, only: Node | None) -> Winner | None:
         if only is None:
@@ -323,26 +300,9 @@ class Rehearsal:
         if node is not None and pod.controller.startswith("DaemonSet/"):  # its affinity names one node
             pod = replace(pod, node_affinity=None)
         if self.uncordoned is not None:
-            toleration = PodToleration(UNSCHEDULABLE_TAINT.key, "Exists", "", "")
-            pod = replace(pod, tolerations=(*pod.tolerations, toleration))
-            claims = [*map(_tolerating_cordons, claims)]
+            pod, claims = tolerating_cordons(pod, claims)
         pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
         return Mover(pod, tuple(claims))
-
-
-def _tolerating_cordons(claim: Claim) -> Claim:
-    def tolerating(spec: RequestSpec) -> RequestSpec:
-        return replace(spec, tolerations=(*spec.tolerations, Toleration(CORDON.key, "Exists", "", "")))
-
-    requests = (
-        replace(
-            request,
-            exactly=request.exactly and tolerating(request.exactly),
-            first_available=tuple(replace(sub, spec=tolerating(sub.spec)) for sub in request.first_available),
-        )
-        for request in claim.requests
-    )
-    return replace(claim, requests=tuple(requests))
 
 
 def _put(world: WhatIf, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:

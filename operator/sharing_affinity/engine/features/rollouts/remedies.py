@@ -26,7 +26,7 @@ from sharing_affinity.engine.features.rollouts.clean_devices import (
 from sharing_affinity.engine.features.rollouts.course import Course, Rollout
 from sharing_affinity.engine.features.rollouts.daemon_sets import DaemonSetRemedies
 from sharing_affinity.engine.features.rollouts.play import Play, devices_of
-from sharing_affinity.engine.features.rollouts.rehearsal import STEP
+from sharing_affinity.engine.features.rollouts.rehearsal import STEP, Rehearsal
 from sharing_affinity.engine.features.rollouts.reliefs import (
     HigherLimits,
     MoreDevices,
@@ -37,6 +37,7 @@ from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.locks import DeviceId
 
 PLAYED: Final = 8
@@ -146,9 +147,8 @@ class Remedies:
     @cached_property
     def _models(self) -> list[Node]:
         """The nodes that new pods could use if they were empty, those of the old pods first."""
-        with Play(
-            self._state, self._placer, [self._own], (), self._now, by_device=False
-        ).rehearsal() as rehearsal:
+        with WhatIf(self._state) as world:
+            rehearsal = Rehearsal(self._state, self._placer, world, self._waiter, self._now)
             matching = rehearsal.matching_nodes()
             used = (pod.node_name for pod in self._own.old if pod.node_name in matching)
             return rehearsal.may_use((*used, *sorted(matching)))
@@ -178,35 +178,32 @@ class Remedies:
             return
         with play.rehearsal() as rehearsal:
             has_room = yield from rehearsal.has_room(self._models, relief.pods)
-        text, found.devices = f"add {relief.count} clean device(s)", relief.count
-        locked = relief.locked
         if self._waiter.spread:
-            key, domains = self._domains()
-            # Other pods may take their devices in any of the domains.
-            for_others = max(relief.count - self._count(clean, relief.pods), 0)
-            count = self._count(clean, -(-relief.pods // domains)) + for_others
-            text = f"add {count} clean device(s) for each value of node label {key}"
+            text, found.devices = self._in_each_domain(clean, relief)
             text += "" if has_room else ", on new nodes"
-            locked += (count * domains) - relief.count
-            found.devices = count * domains
-        elif not has_room:
-            text += f" on {-(-relief.pods // need.per_node)} new node(s)"
+        else:
+            text, found.devices = f"add {relief.count} clean device(s)", relief.count
+            text += "" if has_room else f" on {-(-relief.pods // need.per_node)} new node(s)"
+        locked = relief.locked + int(found.devices) - relief.count
         if limits := higher_limits(state, self._waiter, locked, need.drivers, self._now):
             enough = not relief.has_rivals or are_there(state, self._placer, self._waiter, locked, self._now)
             enough = enough and (yield from play.finishes(HigherLimits(limits)))
             text = wording.raise_limits(limits) if enough else f"{text} and {wording.raise_limits(limits)}"
         found.remedies.append(Remedy(text))
 
-    def _domains(self) -> tuple[str, int]:
-        """Find the topology key over which the pods spread most, and how many values it has."""
-        keys = sorted(constraint.topology_key for constraint in self._waiter.spread)
-        counts = {key: len({node.labels.get(key) for node in self._models}) for key in keys}
-        return max(counts.items(), key=lambda one: one[1])
+    def _in_each_domain(self, clean: CleanDevices, relief: MoreDevices) -> tuple[str, int]:
+        """Divide the devices by the topology key with the most values. Returns the remedy, and their sum."""
 
-    def _count(self, clean: CleanDevices, pods: int) -> int:
-        supply = clean.with_rivals()
-        supply.add(self._waiter, pods)
-        return supply.count
+        def devices_for(pods: int) -> int:
+            supply = clean.with_rivals()
+            supply.add(self._waiter, pods)
+            return supply.count
+
+        keys = (constraint.topology_key for constraint in self._waiter.spread)
+        domains, key = max((len({node.labels.get(key) for node in self._models}), key) for key in keys)
+        # Other pods may take their devices in any of the domains.
+        each = devices_for(-(-relief.pods // domains)) + max(relief.count - devices_for(relief.pods), 0)
+        return f"add {each} clean device(s) for each value of node label {key}", each * domains
 
     # --- remedies that end pods ---
 

@@ -128,9 +128,8 @@ class Stalls:
     def _tell_neighbours(self, workload: Ref) -> None:
         """Renew the answers that may depend on a rollout: in its namespace, and for closed devices."""
         state = self._state
-        for key in [
-            k for k in state.pending if k[0] == workload.namespace or k in state.reservations.by_waiter
-        ]:
+        closing = state.reservations.by_waiter
+        for key in [key for key in state.pending if key[0] == workload.namespace or key in closing]:
             if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
                 state.pending.put(pod)
                 if other in self._observed:

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
+from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
 from sharing_affinity.engine.features.rollouts.course import Rollout
-from sharing_affinity.engine.features.rollouts.rehearsal import Uncordoned
 
 
 class Remedy(NamedTuple):
