@@ -59,6 +59,15 @@ def test_the_devices_that_other_pending_pods_would_take_are_counted():
     assert remedies(world)[0] == "add 3 clean device(s)"
 
 
+def test_pending_pods_that_cannot_use_the_new_devices_hide_no_rival():
+    world = full(each=3)
+    for number in range(20):
+        world.start(f"elsewhere-{number}", f"e{number}", nodeSelector={"pool": "other"})
+    world.start("rival", "w")
+    world.wait(24)
+    assert remedies(world)[0] == "add 2 clean device(s)"
+
+
 def test_without_costs_the_annotation_comes_first():
     assert remedies(full(4)) == [f"{annotate('web')}add 1 clean device(s)", unavailable(4), recreate(16)]
 

@@ -22,9 +22,11 @@ from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId
+from sharing_affinity.nodes.fit import selects
 
 RIVALS: Final = 16
-"""The most kinds of other pending pods that are counted."""
+_TRIED: Final = 64
+"""The most kinds of other pending pods that are counted, and that are looked at to find them."""
 
 
 class Need(NamedTuple):
@@ -39,9 +41,9 @@ class Need(NamedTuple):
 
 
 def rivals_of(
-    state: ClusterState, placer: Placer, rollouts: Sequence[Rollout], now: float
+    state: ClusterState, placer: Placer, rollouts: Sequence[Rollout], nodes: Sequence[Node], now: float
 ) -> list[list[Pod]]:
-    """Group the pending pods of other workloads that fit nowhere. They take the next free room."""
+    """Group the pending pods of other workloads that fit nowhere, and would take new room like ``nodes``."""
     workloads = {rollout.workload for rollout in rollouts}
     equal: dict[Hashable, list[Pod]] = defaultdict(list)
     for pod in map(state.pods.__getitem__, state.pending.in_order()):
@@ -52,7 +54,13 @@ def rivals_of(
         with WhatIf(state) as world:
             return Rehearsal(state, placer, world, pod, now).arrive(patient=True) is not None
 
-    return [pods for pods in islice(equal.values(), RIVALS) if not fits(pods[0])]
+    def node_for(pod: Pod) -> Node | None:
+        unpinned = replace(pod, node_affinity=None) if pod.controller.startswith("DaemonSet/") else pod
+        return next((node for node in nodes if selects(unpinned, node)), None)
+
+    near = ((pods, node) for pods in equal.values() if (node := node_for(pods[0])))
+    competing = (pods for pods, node in islice(near, _TRIED) if need_on(state, placer, pods[0], node, 1, now))
+    return [pods for pods in islice(competing if nodes else equal.values(), RIVALS) if not fits(pods[0])]
 
 
 def need_on(
@@ -85,10 +93,10 @@ class CleanDevices:
         rollouts: Sequence[Rollout],
         node: Node,
         now: float,
-        rivals: list[list[Pod]] | None = None,
+        rivals: list[list[Pod]],
     ) -> None:
         self._state, self._placer, self._node, self._now = state, placer, node, now
-        self._rivals = rivals_of(state, placer, rollouts, now) if rivals is None else rivals
+        self._rivals = rivals
         self._waiter, self._needs = rollouts[0].waiters[0], dict[PodKey, Need | None]()
         self._pods = sum(max(one.missing, len(one.waiters)) for one in rollouts) + sum(map(len, self._rivals))
 

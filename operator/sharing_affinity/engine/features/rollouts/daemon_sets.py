@@ -31,7 +31,11 @@ class DaemonSetRemedies:
         """With a surge, the old pod stays until the new one runs."""
         state, rollout, nodes = self._state, self._rollout, dict(self._state.nodes)
         old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.waiters)
-        surges, rivals = not waiting.isdisjoint(old), rivals_of(state, self._placer, [rollout], self._now)
+        surges, own = (
+            not waiting.isdisjoint(old),
+            [nodes[name] for name in sorted(rollout.nodes & nodes.keys())],
+        )
+        rivals = rivals_of(state, self._placer, [rollout], own, self._now)
         stopped: dict[str, set[DeviceId]] = {}
         lacking: dict[str, int] = {}
         fit_alone, for_rivals = True, 0

@@ -142,7 +142,9 @@ class Remedies:
 
     @cached_property
     def _pending(self) -> list[list[Pod]]:
-        return rivals_of(self._state, self._placer, (*self._release, *self._rivals), self._now)
+        return rivals_of(
+            self._state, self._placer, (*self._release, *self._rivals), self._models[:3], self._now
+        )
 
     @cached_property
     def _models(self) -> list[Node]:
