@@ -1,12 +1,13 @@
 """A large rollout is rehearsed in short steps, which leave the state as it was."""
 
-from itertools import count
+from itertools import chain, count, repeat
 from random import Random
 
 import pytest
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes
 
+from sharing_affinity.api.controllers import Ref
 from sharing_affinity.engine.features.rollouts import rehearsal
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.runtime.plan_turns import REVIEWS, PlanTurns
@@ -40,6 +41,20 @@ def test_each_step_plays_few_pods(monkeypatch):
         one_step(world)
     world.run()
     assert "add 1 clean device(s), or set maxUnavailable to 4 " in world.answers["web-new"].stall.advice
+
+
+def test_a_first_judgement_goes_before_most_renewals():
+    world = full(3)
+    world.run()
+    assert not world.replica("db-new", "b")
+    observed, firsts = world.engine._rollouts.stalls._observed, []
+    for _ in range(4):
+        for ref, one in observed.items():
+            one.look_at = world.now - (100 if ref.name == "web" else 1)
+        observed[Ref("Deployment", "default", "db")].finding = None
+        world.engine.plan(world.now, chain([True], repeat(False)).__next__)
+        firsts += [ref.name for ref, one in observed.items() if one.look_at > world.now]
+    assert sorted(firsts) == ["db", "db", "db", "web"]
 
 
 def test_a_rehearsal_goes_on_as_soon_as_its_share_of_the_time_allows():

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
+from itertools import cycle
 from math import inf
 from typing import Final
 
@@ -44,9 +45,9 @@ class _Observed:
     judging: Steps[None] | None = None
 
     @property
-    def turn(self) -> float:
-        """A first judgement has a head start on those that are only renewed."""
-        return self.look_at - AGAIN * (self.judged_at == -inf)
+    def is_renewal(self) -> bool:
+        """Whether its pods have a finding, and nothing says that it is outdated."""
+        return self.finding is not None and self.judged_at > -inf and not self.is_outdated
 
     @property
     def pause(self) -> float:
@@ -59,6 +60,8 @@ class Stalls:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._objects = state, placer, state.workload_objects
         self._observed: dict[Ref, _Observed] = {}
+        self._fair_turns = cycle((False, False, False, True))
+        """Renewals wait for all other judgements, except in every fourth review."""
 
     @property
     def busy(self) -> bool:
@@ -98,7 +101,8 @@ class Stalls:
     def review(self, now: float, more: Callable[[], bool]) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
         due = (entry for entry in self._observed.items() if entry[1].look_at <= now or entry[1].judging)
-        for workload, observed in sorted(due, key=lambda entry: entry[1].turn):
+        is_fair = next(self._fair_turns)
+        for workload, observed in sorted(due, key=lambda e: (e[1].is_renewal and not is_fair, e[1].look_at)):
             if not more():
                 return
             before, observed.look_at = observed.finding, now + SETTLE
