@@ -54,7 +54,9 @@ def draw(seed):
         most = max(1, min(4, _MOST_PODS // slots // len(groups)))
         count = len(nodes) if "DaemonSet" in members.values() else pick.randint(1, most)
         steps += _fill(pick, subnet, members, list(islice(places, count)), slots)
-    steps += _surroundings(pick, nodes, has_agents)
+    # A waiter that may evict the Job would not wait.
+    lowest = min(step.value.priority for step in steps if step.action == "start")
+    steps += _surroundings(pick, nodes, has_agents, lowest if preemption == "evict" else USUAL)
     one_value, is_slow = pick.random() < 0.6, pick.random() < 0.35
     values = {name: NEW if one_value else f"{NEW}-{name}" for name in names}
     return Situation(
@@ -120,7 +122,7 @@ def _app(pick, kind, replicas, subnet, by_device):
     return app(kind, replicas, subnet, by_device and kind == "Deployment", times, **spec)
 
 
-def _surroundings(pick, nodes, has_agents):
+def _surroundings(pick, nodes, has_agents, priority):
     """Add spare devices, cordoned ones, a waiting pod and a lock limit. A DaemonSet would take a new node."""
     spare = pick.choice((0, 0, 0, 1, 1, 2))
     steps = [Step("plug", pick.choice(nodes)) for _ in range(spare)]
@@ -130,7 +132,7 @@ def _surroundings(pick, nodes, has_agents):
         else:
             steps += [Step("add_node", f"spare{number}"), Step("cordon", f"spare{number}")]
     if not spare and pick.random() < 0.25:
-        steps += [Step("until_settled", pause=4), *waiter()]
+        steps += [Step("until_settled", pause=4), *waiter(priority)]
     if pick.random() < 0.15:
         steps += at_limit(0 if has_agents else pick.choice((0, 2)))
     return steps

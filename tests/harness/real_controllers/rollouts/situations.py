@@ -4,7 +4,7 @@ The operator places all pods. Devices become part-full as in use: the workload s
 """
 
 import random
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from harness.real_controllers.steps import SMALL, WITH_BOUNDS, App, History, Step
 
@@ -62,9 +62,9 @@ def start(name, workload):
     return [Step("start", name, workload), Step("until_settled")]
 
 
-def waiter():
+def waiter(priority=USUAL):
     """Start a pod with a third setting. It waits unless a device is clean."""
-    return start(WAITER, app("Deployment", 1, OTHER))
+    return start(WAITER, replace(app("Deployment", 1, OTHER), priority=priority))
 
 
 def at_limit(clean_nodes):
