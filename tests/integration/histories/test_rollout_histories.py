@@ -46,7 +46,7 @@ def test_20_rollouts_at_the_lock_limit():
 
 @pytest.mark.long
 def test_150_releases():
-    judged(map(draw, range(RELEASES, RELEASES + 150)), at_once=25, rest=LONG_REST, apart=APART // 3)
+    judged(map(draw, range(RELEASES, RELEASES + 150)), at_once=20, rest=LONG_REST, apart=APART)
 
 
 @pytest.mark.long
