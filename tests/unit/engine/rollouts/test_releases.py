@@ -221,8 +221,7 @@ def test_all_controllers_are_asked_for_at_once():
     objects = world.engine.workloads.objects
     objects.views.clear()
     objects.on_demand = True
-    for _ in range(2):  # its own, and those of the others
-        world.wait(4)
-        objects.note(Answers({}, dict.fromkeys(objects.wanted, 403)), world.now)
+    world.wait(4)
+    objects.note(Answers({}, dict.fromkeys(objects.wanted, 403)), world.now)
     world.wait(2)
     assert world.answers["web-new"].stall

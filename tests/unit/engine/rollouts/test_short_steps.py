@@ -51,7 +51,7 @@ def test_a_first_judgement_goes_before_most_renewals():
     for _ in range(4):
         for ref, one in observed.items():
             one.look_at = world.now - (100 if ref.name == "web" else 1)
-        observed[Ref("Deployment", "default", "db")].finding = None
+        observed[Ref("Deployment", "default", "db")].judged_at = float("-inf")
         world.engine.plan(world.now, chain([True], repeat(False)).__next__)
         firsts += [ref.name for ref, one in observed.items() if one.look_at > world.now]
     assert sorted(firsts) == ["db", "db", "db", "web"]

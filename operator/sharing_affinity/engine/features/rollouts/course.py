@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
@@ -79,17 +79,17 @@ class Courses:
     def __init__(self, state: ClusterState, since: float, now: float) -> None:
         self._state, self._objects, self._since, self._now = state, state.workload_objects, since, now
 
-    def read(self, workloads: Iterable[Ref]) -> None:
+    def read(self, workloads: Collection[Ref]) -> None:
         """Ask for all controllers of these workloads, so that one round of reads is enough."""
-        refs = {
-            ref
-            for one in workloads
-            for pod in self._objects.pods_of(one)
-            for ref in (one, controller_of(pod))
-        }
+        pods = (pod for one in workloads if one.kind == "Deployment" for pod in self._objects.pods_of(one))
+        refs = {*workloads, *map(controller_of, pods)}
         outdated = [ref for ref in refs if ref and self._objects.controller(ref, self._since)[1]]
         if outdated:
             raise NotReady(())
+
+    def read_beside(self, workload: Ref) -> None:
+        """Ask for the controllers of the rollouts in a workload's namespace."""
+        self.read(self._objects.rolling.get(workload.namespace, ()))
 
     def of(self, workload: Ref) -> Rollout | None:
         """None: the workload has no old pod that is to be replaced."""

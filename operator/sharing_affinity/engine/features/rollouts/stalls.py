@@ -8,6 +8,7 @@ now and then.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import cycle
 from math import inf
@@ -17,7 +18,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine.evaluations import Steps, at_once
-from sharing_affinity.engine.features.rollouts.course import waits
+from sharing_affinity.engine.features.rollouts.course import Courses, waits
 from sharing_affinity.engine.features.rollouts.verdict import FOR_EACH_POD, Advised, Verdict
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -46,8 +47,9 @@ class _Observed:
 
     @property
     def is_renewal(self) -> bool:
-        """Whether its pods have a finding, and nothing says that it is outdated."""
-        return self.finding is not None and self.judged_at > -inf and not self.is_outdated
+        """Whether it was judged, and no verdict on a rollout of its own is still to come."""
+        has_answer = self.finding is not None or not self.rolls
+        return has_answer and self.judged_at > -inf and not self.is_outdated
 
     @property
     def pause(self) -> float:
@@ -128,6 +130,8 @@ class Stalls:
     def _observe(self, workload: Ref, now: float, look_at: float) -> None:
         rolls = self._objects.has_revisions(workload)
         self._observed[workload] = _Observed(self._pods_of(workload), now, look_at, rolls)
+        with suppress(NotReady):  # the controllers are read while the pods settle
+            Courses(self._state, now, now).read_beside(workload)
 
     def _tell_neighbours(self, workload: Ref) -> None:
         """Renew the answers that may depend on a rollout: in its namespace, and for closed devices."""

@@ -57,6 +57,7 @@ class Verdict:
         self._state, self._placer, self._workload, self._now = state, placer, workload, now
         self._advised = advised
         objects, self._courses = state.workload_objects, Courses(state, since, now)
+        self._courses.read_beside(workload)
         self.own = self._courses.of(workload) if objects.has_revisions(workload) else None
         pods = self.own.waiters if self.own else [p for p in objects.pods_of(workload) if waits(state, p)]
         self._waiters = sorted(pods, key=lambda pod: pod.key)
