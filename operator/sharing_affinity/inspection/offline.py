@@ -89,7 +89,8 @@ def _name_remedies(simulation: Simulation, rollout: Rollout) -> None:
         answer = final_answer(lambda: engine.explain(min(refused), simulation.now), engine.extract)
         if isinstance(answer, Unplaced) and answer.stall is not None:
             decisions |= {key: replace(decision, stall=answer.stall) for key, decision in refused.items()}
-        if isinstance(answer, Unplaced) and not (answer.stall and answer.stall.cause is Cause.STALLED):
+        is_proved = isinstance(answer, Unplaced) and answer.stall and answer.stall.cause is Cause.STALLED
+        if isinstance(answer, Unplaced) and (not is_proved or any(r.has_chance for r in simulation.applied)):
             running = (pod for pod in simulation.every_pod.values() if pod.node_name and not pod.finished)
             rollout.awaits_others = any(pod.claims and pod.ends_by_itself for pod in running)
             rollout.awaits_others |= not answer.stall and simulation.has_node_groups
