@@ -1,6 +1,7 @@
 """Several workloads of a namespace change their setting together."""
 
 import pytest
+from harness import objects as o
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, annotate, down, nodes, recreate, remedies, unavailable
 
@@ -90,14 +91,16 @@ def test_the_shares_that_are_still_kept_change_no_remedy():
     assert remedies(world) == first
 
 
-def test_a_rollout_on_other_devices_is_not_named_but_competes():
-    world = Rolling(*nodes("n1", "n2"))
+@pytest.mark.parametrize("is_local", [True, False], ids=["local pools", "a pool without a node"])
+@pytest.mark.parametrize(("subnet", "devices"), [("b", 2), ("c", 1)])
+def test_a_rollout_on_other_devices_is_not_named_but_competes(is_local, subnet, devices):
+    world = Rolling(*nodes("n1", "n2"), *[o.metadata_slice(pool="absent")] * (not is_local))
     for name, node in (("web", "n1"), ("api", "n2")):
         world.declare("Deployment", name, replicas=3, strategy=rolling(1, 0))
         assert all(world.replica(f"{name}-{number}", "a", node=node) for number in range(3))
     assert not world.replica("web-new", "b")
-    assert not world.replica("api-new", "b")
-    assert remedies(world) == ["add 2 clean device(s)", unavailable(3), recreate(3)]
+    assert not world.replica("api-new", subnet)
+    assert remedies(world) == [f"add {devices} clean device(s)", unavailable(3), recreate(3)]
     assert "api" not in world.answers["web-new"].message
 
 

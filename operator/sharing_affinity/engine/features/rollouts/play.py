@@ -105,14 +105,18 @@ class _Stage:
         return True
 
     def _arrive(self, part: Part) -> bool:
-        for name in list(part.has_room):
-            if not part.kept[name] and any(other.unplaced and other.kept[name] for other in self.parts):
-                continue
+        others = (other for other in self.parts if other is not part and other.unplaced)
+        kept = {name for other in others for name in other.kept if name not in part.kept}
+        for name in [name for name in part.has_room if name not in kept]:
             node = self.state.nodes.get(name)
-            if (node or name == ANY_NODE) and (move := self.rehearsal.arrive(node, like=part.waiter)):
-                part.kept[move.node] = max(part.kept[move.node] - 1, 0)
+            if (node or name == ANY_NODE) and (
+                move := self.rehearsal.arrive(node, like=part.waiter, without=kept)
+            ):
+                part.kept -= Counter([move.node])
                 return True
             del part.has_room[name]
+            if name == ANY_NODE:
+                part.has_room |= dict.fromkeys(sorted(kept))
         return False
 
     def _leave(self, part: Part) -> bool:

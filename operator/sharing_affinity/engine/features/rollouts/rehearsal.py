@@ -7,7 +7,7 @@ not depend on each other, it does so only for the nodes that it looks at.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
@@ -156,14 +156,24 @@ class Rehearsal:
         return list(self._state.usage.load(node).pods)
 
     def arrive(
-        self, only: Node | None = None, *, patient: bool = False, like: Pod | None = None
+        self,
+        only: Node | None = None,
+        *,
+        patient: bool = False,
+        like: Pod | None = None,
+        without: Collection[str] = (),
     ) -> Move | None:
-        """Place a further new pod, anywhere or on one node. ``patient``: after other workloads' restarts."""
+        """Place a further new pod, anywhere or on one node, but not on the devices of the nodes ``without``.
+
+        ``patient``: after other workloads' restarts.
+        """
         self._recall(only.name if only is not None else None)
         mover = self._next(only, like := like or self._waiter)
         if (attempt := self._attempt(mover)) is None:
             return None
         attempt = attempt.overriding(expires) if patient else attempt
+        if without and only is None:
+            attempt = attempt.excluding(lambda device: self._state.pools[device[:2]].node_name in without)
         if (uncordoned := self.uncordoned) is not None:
             attempt = attempt.excluding(lambda device: any(uncordoned.left(self._state, like, "", [device])))
         if (winner := self._winner(attempt, only)) is None:
