@@ -22,7 +22,7 @@ SHORT_REST = 48
 LONG_REST = 170
 """These also outlast the time for which a device is kept: the grace period and 30 seconds."""
 APART = 15
-"""Beats between the starts of large rollouts. Together, their pods' Events would queue past the deadline."""
+"""Beats between the starts of rollouts. Together, their verdicts and Events would queue past the deadline."""
 
 
 def test_some_rollouts():
@@ -31,7 +31,7 @@ def test_some_rollouts():
         drawn = [examples.get(seed) or draw(int(seed)) for seed in seeds_in(chosen)]
         judged(drawn, at_once=20, rest=LONG_REST, apart=APART, verbose=True)
     else:
-        judged(EXAMPLES, at_once=len(EXAMPLES), rest=SHORT_REST)
+        judged(EXAMPLES, at_once=len(EXAMPLES), rest=SHORT_REST, apart=APART // 2)
 
 
 @pytest.mark.long
