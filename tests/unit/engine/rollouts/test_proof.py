@@ -125,6 +125,16 @@ def test_a_claim_that_has_outlasted_its_pod_is_about_to_be_released():
     assert remedies(world) is None
 
 
+@pytest.mark.parametrize("mode", ["off", "close"])
+def test_a_search_for_a_plan_that_cannot_help_delays_no_verdict(mode):
+    world = full(each=3, mode=mode)
+    world.now += 3
+    world.engine.renew()
+    world.engine.work(world.now, world.new_uuid)
+    world.run()
+    assert world.answers["web-new"].stall
+
+
 def test_victims_free_their_device():
     world = beside("ReplicaSet/other", "evict", -1)
     assert world.evicted == ["other"]

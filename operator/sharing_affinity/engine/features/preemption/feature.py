@@ -65,7 +65,7 @@ class Preemption(Feature):
         return self._may_evict_later(pods[0], now) or any(
             self._state.reservations.awaits_victims(pod)
             or now < self.plans.backoff[pod.meta.uid].until
-            or (is_new and self.admission.is_planning_for(pod.key))
+            or (is_new and self._state.options.repack and self.admission.is_planning_for(pod.key))
             for pod in pods
         )
 

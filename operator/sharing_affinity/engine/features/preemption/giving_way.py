@@ -181,7 +181,7 @@ class GivingWay(Feature):
         return key in self.by_pod or key in self._cool_downs.kept or is_paused
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        return any(self.delays_plan_for(p.key) or (is_new and self.is_searching_for(p.key)) for p in pods)
+        return any(pod.key in self.by_pod for pod in pods)
 
     def is_searching_for(self, key: PodKey) -> bool:
         return key in self._queued

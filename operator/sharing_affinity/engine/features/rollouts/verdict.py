@@ -163,10 +163,16 @@ class Verdict:
         victims = {uid for plan in state.reservations.by_waiter.values() for uid in plan.victims}
         for workload in sorted(self._with_ending_pods("StatefulSet")):
             victims.update(pod.meta.uid for pod in self._courses.surplus(workload))
+        priority = self._waiters[0].priority  # unbound pods below it give way
         for name, node in list(state.nodes.items()):
             pods = list(filter(None, map(state.pods.get, rehearsal.pods_on(name))))
             ending = [
-                pod for pod in pods if pod.ends_by_itself or pod.meta.deleting or pod.meta.uid in victims
+                pod
+                for pod in pods
+                if pod.ends_by_itself
+                or pod.meta.deleting
+                or pod.meta.uid in victims
+                or (not pod.node_name and pod.priority < priority)
             ]
             is_near = name in matching or (not rehearsal.is_local and any(pod.claims for pod in pods))
             if is_near and (rehearsal.release_unused(node) or ending):
