@@ -59,6 +59,13 @@ def test_the_devices_that_other_pending_pods_would_take_are_counted():
     assert remedies(world)[0] == "add 3 clean device(s)"
 
 
+def test_a_later_pod_of_the_release_is_counted_at_once():
+    world = full(each=3)
+    assert remedies(world)[0] == "add 1 clean device(s)"
+    assert not world.replica("db-0", "c")
+    assert remedies(world)[0] == "add 2 clean device(s)"
+
+
 def test_pending_pods_that_cannot_use_the_new_devices_hide_no_rival():
     world = full(each=3)
     for number in range(20):

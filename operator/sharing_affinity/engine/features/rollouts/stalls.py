@@ -45,6 +45,10 @@ class _Observed:
     """The numbers of the last proof, and until when it stands."""
     judging: Steps[None] | None = None
 
+    def doubt(self) -> None:
+        """Have the workload judged again at its next look."""
+        self.judged_at, self.proved, self.advised.until, self.judging = -inf, (None, -inf), -inf, None
+
     @property
     def is_renewal(self) -> bool:
         """Whether it was judged, and no verdict on a rollout of its own is still to come."""
@@ -77,6 +81,9 @@ class Stalls:
         """A pod found no node."""
         workload = None if pod.group else service_of(pod)
         if workload is not None and workload not in self._observed and self.is_concerned(workload):
+            for other, observed in self._observed.items():
+                if other.namespace == workload.namespace:  # its remedies may not count this pod yet
+                    observed.doubt()
             self._observe(workload, now, now + SETTLE)
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
@@ -141,7 +148,7 @@ class Stalls:
             if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
                 state.pending.put(pod)
                 if other in self._observed:
-                    self._observed[other].judged_at, self._observed[other].proved = -inf, (None, -inf)
+                    self._observed[other].doubt()
 
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
         since = max(observed.changed_at, observed.judged_at + SETTLE)
