@@ -47,6 +47,7 @@ def test_a_first_judgement_goes_before_most_renewals():
     world = full(3)
     world.run()
     assert not world.replica("db-new", "b")
+    world.wait(12)
     observed, firsts = world.engine._rollouts.stalls._observed, []
     for _ in range(4):
         for ref, one in observed.items():
