@@ -61,7 +61,7 @@ class Preemption(Feature):
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """A closed device does not count. Whether its holders end, they show themselves."""
+        """Evictions and moves count. Closing does not, because it ends no pod."""
         return self._may_evict_later(pods[0], now) or any(
             self._state.reservations.awaits_victims(pod)
             or now < self.plans.backoff[pod.meta.uid].until
@@ -70,7 +70,7 @@ class Preemption(Feature):
         )
 
     def _may_evict_later(self, pod: Pod, now: float) -> bool:
-        """Check whether only rests after failed plans, or budgets that recover, keep victims in place."""
+        """Check whether the pod could evict once back-offs are over and budgets have recovered."""
         if self._state.options.lock_preemption != LockPreemption.EVICT or not self.admission.may_evict(
             pod, now
         ):

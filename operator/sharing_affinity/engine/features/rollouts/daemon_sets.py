@@ -29,29 +29,27 @@ class DaemonSetRemedies:
 
     def find(self) -> Steps[list[Remedy]]:
         """With a surge, the old pod stays until the new one runs."""
-        state, rollout, nodes = self._state, self._rollout, dict(self._state.nodes)
+        state, rollout = self._state, self._rollout
+        nodes = {name: state.nodes[name] for name in sorted(rollout.nodes & state.nodes.keys())}
         old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.waiters)
-        surges, own = (
-            not waiting.isdisjoint(old),
-            [nodes[name] for name in sorted(rollout.nodes & nodes.keys())],
-        )
-        rivals = rivals_of(state, self._placer, [rollout], own, self._now)
+        surges = not waiting.isdisjoint(old)
+        rivals = rivals_of(state, self._placer, [rollout], [*nodes.values()], self._now)
         stopped: dict[str, set[DeviceId]] = {}
         lacking: dict[str, int] = {}
         fit_alone, for_rivals = True, 0
         uncordoned: Uncordoned | None = Uncordoned(set(), set())
-        for name in sorted(rollout.nodes & nodes.keys()):
+        for name, node in nodes.items():
             yield
             if name not in state.nodes or name in state.down_nodes:
                 continue
             with self._rehearsal(None) as rehearsal:
-                if surges and rehearsal.arrive(nodes[name], patient=True):
+                if surges and rehearsal.arrive(node, patient=True):
                     continue
                 rehearsal.leave(filter(None, [old.get(name)]))
-                fits = rehearsal.arrive(nodes[name], patient=True) is not None
+                fits = rehearsal.arrive(node, patient=True) is not None
             fit_alone &= fits
             if surges or not fits:
-                node, leaving = nodes[name], None if surges else old.get(name)
+                leaving = None if surges else old.get(name)
                 stopped[name] = devices = self._devices_on(node, leaving, cleaned=True)
                 supply = CleanDevices(state, self._placer, [rollout], node, self._now, rivals).with_rivals()
                 has_rivals = bool(supply.count)

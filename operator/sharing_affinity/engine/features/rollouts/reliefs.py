@@ -46,8 +46,9 @@ class MoreDevices(Relief):
         self.count = self._most = self._supply.count
         self.has_rivals = bool(self._supply.held_by(waiter.meta.namespace))
         """Whether other pods of the namespace compete for its lock limit."""
-        self._locked = self._pods = self.pods = 0
-        """``pods`` is the number of the waiter's copies on these devices."""
+        self.pods = 0
+        """The most copies of the waiter that these devices have had in one order."""
+        self._locked = self._pods = 0
 
     @property
     def locked(self) -> int:
