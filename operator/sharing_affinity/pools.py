@@ -9,8 +9,8 @@ Only slices of the newest generation count. A pool is complete if its SharingAff
 N, there are N slices of both kinds together, and the ResourceSlices declare their own number or N. With fewer
 slices the pool is incomplete. With more slices, or with different numbers, it is invalid.
 
-If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools. Its field
-``shareWithin`` and its bounds also apply to pools with extractors of their own."""
+If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools. Its bounds,
+``shareWithin`` and ``keepsSetting`` also apply to pools with extractors of their own."""
 
 from __future__ import annotations
 
@@ -98,6 +98,8 @@ class Pool:
     leftovers: tuple[str, ...] = ()
     """The names of its SharingAffinitySlices, if it has no ResourceSlice of any generation. When a driver has
     gone, the kubelet deletes only its ResourceSlices."""
+    keeps_setting: bool = False
+    """A device still has its setting when its last holder has ended."""
 
     @property
     def id(self) -> PoolId:
@@ -241,6 +243,7 @@ def validate(
     own = bool(all_metadata) or any(s.extractors for s in all_slices)
     by_namespace = declared is not None and declared.by_namespace
     accepted_values = declared.accepted_values if declared is not None else None
+    keeps_setting = any(owner is not None and owner.keeps_setting for owner in (declared, *newest))
     declared = declared if tainted and not own else None
     preferred = declared.preferred if declared is not None else ()
     if declared is not None and preferred:
@@ -288,6 +291,7 @@ def validate(
         by_namespace=by_namespace and facts.affinity,
         accepted_values=accepted_values,
         leftovers=facts.leftovers,
+        keeps_setting=keeps_setting and facts.affinity and bool(facts.extractors),
     )
 
 

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Quantity, RequestSpec
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
+from sharing_affinity.api.last_settings import LastSetting
 from sharing_affinity.api.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.extraction import ClaimError, Extraction, SliceError, Withheld
 from sharing_affinity.locks import DeviceId
@@ -122,6 +123,8 @@ class Problem(NamedTuple):
     """Whether a preferred key may take a clean device: see :mod:`preference`."""
     headroom: Callable[[str], float] | None = None
     """How many clean devices of a driver the claims may lock together. None: all."""
+    last_setting: Callable[[DeviceId], LastSetting] | None = None
+    """None: no device of the node keeps its setting."""
 
     def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:
         """The preferred keys of a request for the driver of a device."""

@@ -11,7 +11,7 @@ one before; each request starts with the first device again. The first complete 
 transaction changes the state of the search, so leaving a branch is one ``undo``.
 
 With packing, a request tries devices with a compatible lock first, then the others, each in upstream's order.
-Preferred keys refine that order (:mod:`preference`).
+Preferred keys (:mod:`preference`) and last settings (:mod:`warm_order`) refine that order.
 
 A search that backtracks leaves the branches that cannot succeed (:mod:`pruning`). That changes no result.
 """
@@ -24,7 +24,7 @@ from functools import partial
 from operator import attrgetter, itemgetter
 from typing import Final
 
-from sharing_affinity.allocator import capacity, constraints, needs, preference
+from sharing_affinity.allocator import capacity, constraints, needs, preference, warm_order
 from sharing_affinity.allocator.capacity import CapacityError, Demand
 from sharing_affinity.allocator.model import Abort, Candidate, Chosen, Leaf, NodeError, Problem, Solution
 from sharing_affinity.allocator.pruning import Count, Pruner
@@ -176,6 +176,8 @@ class Search:
                 packed.append(candidate)
             else:
                 others.append(candidate)
+        if self._problem.last_setting is not None:
+            others.sort(key=warm_order.key(self._problem, leaf, self._problem.last_setting))
         return self._by_preference(leaf, packed, others) if self._problem.preferred else (*packed, *others)
 
     def _by_preference(

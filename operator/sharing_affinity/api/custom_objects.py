@@ -8,6 +8,7 @@ from typing import Final
 
 from sharing_affinity.api import bounds, names
 from sharing_affinity.api.extractors import PRECEDENCE, Extractor, read_driver_extractors, read_extractors
+from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
 
@@ -26,6 +27,7 @@ class MetadataSlice:
     count: int
     extractors: tuple[Extractor, ...]
     unsupported: tuple[str, ...] = ()
+    keeps_setting: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +42,7 @@ class AffinityDriver:
     """Only claims of one namespace share a device."""
     lock_limits: bounds.LockLimits | None = None
     accepted_values: bounds.AcceptedValues | None = None
+    keeps_setting: bool = False
 
     @property
     def required(self) -> tuple[Extractor, ...]:
@@ -56,7 +59,7 @@ def parse_metadata_slice(raw: object) -> MetadataSlice:
     root = Reader.document_of(raw, names.SLICE_KIND)
     spec = root.obj("spec")
     pool = spec.obj("pool")
-    known = ("driver", "pool", "nodeName", "nodeSelector", "allNodes", "sharingAffinity")
+    known = ("driver", "pool", "nodeName", "nodeSelector", "allNodes", "sharingAffinity", KEEPS_SETTING)
     unsupported = [*spec.unknown(*known), *pool.unknown("name", "generation", "resourceSliceCount")]
     return MetadataSlice(
         meta=read_meta(root),
@@ -66,6 +69,7 @@ def parse_metadata_slice(raw: object) -> MetadataSlice:
         count=pool.integer("resourceSliceCount", None),
         extractors=read_extractors(spec, unsupported),
         unsupported=tuple(unsupported),
+        keeps_setting=spec.flag(KEEPS_SETTING),
     )
 
 
@@ -74,7 +78,7 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
     root = Reader.document_of(raw, names.DRIVER_KIND)
     spec = root.obj("spec")
     known = ("sharingAffinity", PRECEDENCE, SHARE_WITHIN, bounds.LOCK_LIMITS, bounds.ACCEPTED_VALUES)
-    unsupported = [*spec.unknown(*known)]
+    unsupported = [*spec.unknown(*known, KEEPS_SETTING)]
     within = spec.text(SHARE_WITHIN)
     if within not in ("", NAMESPACE):
         unsupported.append(f"{spec.at(SHARE_WITHIN)}: {within}")
@@ -86,4 +90,5 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
         accepted_values=bounds.read_accepted_values(spec),
         unsupported=tuple(unsupported),
         by_namespace=bool(within),
+        keeps_setting=spec.flag(KEEPS_SETTING),
     )

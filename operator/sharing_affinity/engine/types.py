@@ -113,7 +113,8 @@ class Applied:
     """An object was listed, added or modified. ``raw`` carries ``kind`` and ``apiVersion``.
 
     Kinds without a route in `ClusterState` are ignored. Only v1 forms of resource.k8s.io are read
-    (DeviceTaintRule also v1beta2 and v1alpha3).
+    (DeviceTaintRule also v1beta2 and v1alpha3). A SharingAffinityPool restores the last settings of a pool
+    that is known already.
     """
 
     raw: Mapping[str, Any]
@@ -217,6 +218,8 @@ class NodeScore:
     scores: Mapping[str, int]
     new_locks: int
     waste: Waste | None = None
+    cold: int = 0
+    """How many devices would change their setting, of a driver that keeps it."""
 
     @property
     def total(self) -> int:
@@ -250,6 +253,9 @@ class Placed:
     """The pods that kube-scheduler will preempt on the node."""
     ranking: Ranking = Ranking()
     """Only with `Options.ranked`."""
+    warm: int = 0
+    cold: int = 0
+    """Of a driver that keeps its setting: how many clean devices had the pod's setting, and how many not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -551,6 +557,9 @@ class DeviceLock:
     closed_for: PodKey | None = None
     node_down: bool = False
     """Whether all nodes that reach the device are down."""
+    last_setting: KeyMap = ()
+    retention: float = 0.0
+    """Only for a clean device of a driver that keeps its setting."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -567,6 +576,8 @@ class PoolLocks:
     message: str
     extractors: tuple[tuple[str, str], ...]
     devices: tuple[DeviceLock, ...]
+    extractors_hash: str = ""
+    """Names the extractors of the last settings. Empty: the pool keeps none."""
 
 
 @dataclass(frozen=True, slots=True)

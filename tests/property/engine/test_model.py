@@ -404,7 +404,7 @@ class ClusterLife(RuleBasedStateMachine):
             return
         state = self.engine._state
         for key, entry in state.device_index._entries.items():
-            fresh = DeviceIndex(state.pools, state.ledger, SELECTORS, 1 << 20)
+            fresh = DeviceIndex(state.pools, state.ledger, SELECTORS, 1 << 20, state.last_settings)
             for index in (state.device_index, fresh):
                 while not index._is_current(key):
                     with suppress(NotReady):

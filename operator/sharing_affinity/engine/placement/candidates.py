@@ -50,6 +50,7 @@ def affinity_problem(
     pools = [node_pool.pool for node_pool in node_pools if node_pool.pool.affinity]
     settles_at = state.pool_cache.settles_at
     doubtful = () if state.pool_cache.is_settled(now) else holding
+    keeps_setting = state.last_settings.by_pool and any(pool.keeps_setting for pool in pools)
     return Problem(
         pod_claims.ours,
         requests,
@@ -66,6 +67,8 @@ def affinity_problem(
         {c.id for leaf in holding for c in leaf.candidates if is_excluded(c.id)} if is_excluded else (),
         pod_claims.preferred,
         has_spare_devices(state, pod_claims) if spare is None else spare,
+        None,
+        state.last_settings.of if keeps_setting else None,
     )
 
 

@@ -1,4 +1,4 @@
-"""Chooses among the nodes that fit a pod: by kube-scheduler's scores, and then by :mod:`packing`.
+"""Chooses among the nodes that fit a pod: by kube-scheduler's scores, :mod:`warmth` and :mod:`packing`.
 
 A device search costs far more than a score. So each node enters with the devices that the index promises, and
 only a node that would win is searched. If the search finds less, the nodes are ranked again.
@@ -21,12 +21,15 @@ from sharing_affinity.engine.placement.demand import Demand
 from sharing_affinity.engine.placement.node_order import Supply
 from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.scores import Scorer, Table
+from sharing_affinity.engine.placement.warmth import NOTHING, Cost, Warmth, starts, warmth_of
 from sharing_affinity.engine.placement.waste import Gauge, is_unlimited
 from sharing_affinity.engine.types import NodeScore, PodKey, Waste
 from sharing_affinity.nodes import static_reason
 
 MAX_COMPARED: Final = 16
 """Maximum number of nodes to search only because they may need fewer new locks."""
+_WARM: Final = 2
+"""Nodes to add from each list of `Warmth.draw`. A pod with preferences gets four times as many."""
 _NAME: Final = attrgetter("meta.name")
 
 
@@ -52,6 +55,7 @@ class _Entry:
     opens: bool | None = None
     """Whether the pod needs a clean device there. ``None``: this and ``locks`` are not known yet."""
     locks: int = 0
+    cost: Cost | None = None
 
 
 class Contest:
@@ -76,14 +80,20 @@ class Contest:
         self._limited = bool(limit and (used or first) and attempt.state.options.packing)
         self._spreads = not self._limited or used < limit
         self._demand = Demand(attempt)
+        self._warmth = warmth_of(attempt, supplies) if attempt.state.last_settings.by_pool else None
+        self._corrected = self._drawn = 0
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
+        self.costs: dict[str, Cost] = {}
+        """By node, the costs in settings that it found."""
 
     def winner(self, nodes: Iterable[Node]) -> Winner | None:
         """The best of these nodes that has devices for the pod. Among equals, the first by name."""
         state, prefers = self._attempt.state, bool(self._attempt.pod_claims.preferred)
         entries = list(map(self._enter, sorted(nodes, key=_NAME)))
         while entries := [entry for entry in entries if not entry.failed]:
+            if self._warmth is not None and self._drawn <= self._corrected:
+                entries = self._with_warm(entries, self._warmth)
             table = self._table(entries)
             order = self._order(entries, table)
             best = self._confirm([entries[index] for index in order])
@@ -102,6 +112,24 @@ class Contest:
                 return best
         return None
 
+    def _with_warm(self, entries: list[_Entry], warmth: Warmth) -> list[_Entry]:
+        """Add the nodes whose last settings suit best, which a sample may lack. Each correction adds more."""
+        scorer, pod = self._scorer, self._attempt.pod
+        if self._attempt.state.node_backoff.of(pod) or not any(map(self._new_locks, entries)):
+            return entries
+        self._drawn = self._corrected + 1
+        prefers = scorer.attractions or pod.preferences.nodes or not scorer.spreads_by_default
+        known = {entry.node.meta.name: entry for entry in entries}
+        for node in warmth.draw(_WARM * (4 if prefers else 1)):
+            known.setdefault(node.meta.name, self._enter(node))
+        return [known[name] for name in sorted(known)]
+
+    def _cost(self, entry: _Entry) -> Cost:
+        """What the pod costs in settings on a node. Before the search, the least that is possible."""
+        if entry.cost is None:
+            entry.cost = self._warmth.promised(entry.node, self._ways(entry)) if self._warmth else NOTHING
+        return entry.cost
+
     def _order(self, entries: Sequence[_Entry], table: Table) -> list[int]:
         """The indexes of the entries, the best first."""
         if len(entries) == 1:
@@ -113,21 +141,30 @@ class Contest:
         if self._limited and self._spreads:
             wishes = packing.wishes(table)
             order.sort(key=lambda i: (wishes[i][0], not entries[i].needed, wishes[i][1]), reverse=True)
+        if self._warmth is not None:
+            stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
+            spread = table.get("PodTopologySpread") if self._spreads else None
+            costs = list(map(self._cost, entries))
+            order.sort(
+                key=lambda i: (-stated[i], entries[i].needed, costs[i].cold, spread and -spread[i], costs[i])
+            )
         return order
 
     def _by_waste(self, entries: Sequence[_Entry], table: Table, gauge: Gauge) -> list[int]:
-        """Waste counts after what the pod states, default spreading, and new locks."""
+        """Waste counts after what the pod states, cold starts, default spreading, new locks and retention."""
         stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
         nothing, best = [0] * len(entries), max(stated)
         spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
         saves_nothing = all(is_unlimited(*way) for way in self._first_ways)
-        equals: dict[tuple[bool, int, int, tuple[int, ...]], list[int]] = {}
+        equals: dict[tuple[bool, int, int, int, tuple[int, ...], float], list[int]] = {}
         for index, entry in enumerate(entries):
             if stated[index] == best:  # others can win only after a failed search, which ranks all again
                 locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
                 # Beyond its limit, default spreading only chooses among the devices that are in use.
                 sharing = (1,) if entry.opens or saves_nothing else (0, -spread[index], replicas)
-                standing = entry.needed, -spread[index] if self._spreads else 0, locks, sharing
+                cold, retention = NOTHING if self._warmth is None else self._cost(entry)
+                apart = -spread[index] if self._spreads else 0
+                standing = entry.needed, cold, apart, locks, sharing, retention
                 equals.setdefault(standing, []).append(index)
 
         def waste_of(index: int) -> tuple[float, ...]:
@@ -139,7 +176,7 @@ class Contest:
 
         order: list[int] = []
         fewest = inf
-        for (_, _, locks, _), indexes in sorted(equals.items()):
+        for (_, _, _, locks, _, _), indexes in sorted(equals.items()):
             # Later nodes win only by fewer locks, or by preferred keys. The others need no estimate.
             if len(indexes) > 1 and (locks < fewest or self._attempt.pod_claims.preferred):
                 indexes.sort(key=waste_of)
@@ -200,6 +237,8 @@ class Contest:
     def scores(self, nodes: Iterable[Node]) -> list[NodeScore]:
         """Search and score all these nodes, for people to read."""
         entries = [entry for entry in map(self._enter, nodes) if self._search(entry) or not entry.failed]
+        if warmth := self._warmth:
+            self.costs = {e.node.name: warmth.found(e.node, e.solution) for e in entries if e.solution}
         table = self._table(entries) if entries else {}
         self.agreements = {e.node.name: e.solution.agreement for e in entries if e.solution is not None}
         return [
@@ -208,6 +247,7 @@ class Contest:
                 {plugin: column[i] for plugin, column in table.items()},
                 self._new_locks(entry),
                 self._scorer.gauge.waste(entry.node, self._ways(entry)) if self._scorer.gauge else None,
+                starts(self._attempt.state, entry.solution)[1] if self._warmth and entry.solution else 0,
             )
             for i, entry in enumerate(entries)
         ]
@@ -242,7 +282,22 @@ class Contest:
         entry.failed = entry.solution is None
         if entry.solution is not None and promise:
             entry.choices = self._choices_at(entry.node, entry.solution)
+        if (
+            self._warmth is not None
+            and self._corrected < MAX_COMPARED
+            and self._costs_more(entry, self._warmth)
+        ):
+            self._corrected += 1
+            return False
         return not entry.failed and entry.choices == promise
+
+    def _costs_more(self, entry: _Entry, warmth: Warmth) -> bool:
+        """Replace the promised cost of an entry by that of its solution, if that is higher."""
+        if entry.solution is None:
+            return True
+        promised = self._cost(entry)
+        entry.cost = max(promised, warmth.found(entry.node, entry.solution))
+        return entry.cost > promised
 
     def _choices_at(self, node: Node, solution: Solution) -> tuple[int, ...]:
         claims = self._attempt.pod_claims

@@ -10,10 +10,11 @@ A namespace with a lock limit may have to stay on the devices that it holds (:mo
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
+from math import inf
 
 from sharing_affinity.allocator import Abort
 from sharing_affinity.allocator.model import alternatives_of
@@ -26,6 +27,7 @@ from sharing_affinity.engine.placement.node_order import Choice, ordered
 from sharing_affinity.engine.placement.sample import ALL_NODES, Sample
 from sharing_affinity.engine.placement.scores import Scorer
 from sharing_affinity.engine.placement.thrift import is_affordable, thrifty
+from sharing_affinity.engine.placement.warmth import Cost
 from sharing_affinity.engine.types import NodeScore, Ranking, Waste
 from sharing_affinity.nodes.preemption import Victims
 
@@ -135,7 +137,7 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
     if winner.avoided:
         why = f"packing: no pod starts on the device that it would have shared on {winner.avoided}"
         return Ranking(why, (replace(own, new_locks=winner.solution.new_locks), *others))
-    why = _why(attempt, own, others[0], contest.agreements) if others else "no other node fits"
+    why = _why(attempt, own, others[0], contest) if others else "no other node fits"
     return Ranking(why, (own, *others))
 
 
@@ -145,8 +147,8 @@ def _standing(score: NodeScore) -> tuple[int, int, float, float, str]:
     return -score.total, score.new_locks, score.waste.total, score.waste.free, score.node
 
 
-def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping[str, int]) -> str:
-    options = attempt.state.options
+def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, contest: Contest) -> str:
+    options, agreements, costs = attempt.state.options, contest.agreements, contest.costs
     if rival.node in attempt.state.down_nodes and own.node not in attempt.state.down_nodes:
         return f"node {rival.node} is down"
     if own.node == attempt.pod.nominated_node:
@@ -167,6 +169,10 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping
         return f"preferred keys: its devices suit the pod better than those of {rival.node}"
     if options.packing and own.new_locks < rival.new_locks:
         return f"packing: it needs fewer new locks than {rival.node}"
+    if costs and costs[own.node] < costs[rival.node]:
+        return f"warm devices: {_warmer(own, rival, costs[rival.node]).format(rival.node)}"
+    if own.cold > rival.cold and costs[own.node].cold <= costs[rival.node].cold:
+        return f"packing: it keeps {rival.node} whole for a larger pod, although a device there is warm"
     if own.waste is not None and rival.waste is not None:
         mine, theirs = (own.waste.total, own.waste.free), (rival.waste.total, rival.waste.free)
         if mine < theirs:
@@ -174,6 +180,16 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, agreements: Mapping
         if mine > theirs:
             return "it is the best of the sampled nodes"
     return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"
+
+
+def _warmer(own: NodeScore, rival: NodeScore, rival_cost: Cost) -> str:
+    if own.cold < rival.cold:
+        return "a device still has the pod's setting, and on {} one would have to change it"
+    if rival_cost.retention == inf or rival_cost.cold > rival.cold:
+        return "it keeps {} whole for a larger pod"
+    if own.cold:
+        return "the setting that it replaces is less likely to be asked for again than that on {}"
+    return "its device has had the pod's setting more often, or more recently, than that on {}"
 
 
 def _takes_further(attempt: Attempt, node: str) -> bool:

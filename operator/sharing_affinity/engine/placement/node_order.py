@@ -254,11 +254,11 @@ def _sharing_nodes(
             locked = [device for device, present in holders if not present.isdisjoint(preferred)]
         locations = [device.device if device.slice.per_device else device.slice for device in locked]
         for location in {id(location): location for location in locations}.values():
-            found.update(_reaching(state, location))
+            found.update(reaching(state, location))
     return sorted(found)
 
 
-def _reaching(state: ClusterState, location: Device | ResourceSlice) -> Iterable[str]:
+def reaching(state: ClusterState, location: Device | ResourceSlice) -> Iterable[str]:
     """The nodes that reach a device, or the devices of a slice."""
     if location.all_nodes:
         return state.nodes

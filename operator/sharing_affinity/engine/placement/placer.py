@@ -35,6 +35,7 @@ from sharing_affinity.engine.placement.cordoned import to_uncordon
 from sharing_affinity.engine.placement.lasting import is_lasting
 from sharing_affinity.engine.placement.node_order import Choice, choose
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.warmth import starts
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import View
@@ -353,4 +354,15 @@ class Placer:
             )
         after = frozenset(c.meta.uid for c in pod_claims.allocated if c.meta.uid in self._state.assumed)
         excluded = self._excluded(pod_claims)
-        return Placed(pod.key, pod.meta.uid, node.name, tuple(writes), after, excluded, solution.reused)
+        warm, cold = starts(self._state, solution) if self._state.last_settings.by_pool else (0, 0)
+        return Placed(
+            pod.key,
+            pod.meta.uid,
+            node.name,
+            tuple(writes),
+            after,
+            excluded,
+            solution.reused,
+            warm=warm,
+            cold=cold,
+        )

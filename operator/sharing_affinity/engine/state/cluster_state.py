@@ -50,6 +50,9 @@ from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.fill import Fill
 from sharing_affinity.engine.state.holders import Holders
+from sharing_affinity.engine.state.large_pods import LargePods
+from sharing_affinity.engine.state.last_settings import LastSettings
+from sharing_affinity.engine.state.never_started import never_started
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.pool_cache import PoolCache
@@ -84,7 +87,10 @@ class ClusterState:
         self.holders = Holders(self.pools, self.extractions, self.extractor_health)
         self.ledger = self.holders.ledger
         self.selectors = selectors or Selectors(memory)
-        self.device_index = DeviceIndex(self.pools, self.ledger, self.selectors, options.memory // 2)
+        self.last_settings = LastSettings(self.pools, self.ledger)
+        self.device_index = DeviceIndex(
+            self.pools, self.ledger, self.selectors, options.memory // 2, self.last_settings
+        )
 
         self._nodes = NodeTracker(self.pool_cache)
         self.nodes = self._nodes.nodes
@@ -121,6 +127,7 @@ class ClusterState:
         self.fill = Fill(self.nodes, self.pool_cache, self.ledger)
         self._nodes.followers.append(self.fill.node_changed)
         self.usage.followers.append(self.fill.pod_counted)
+        self.large_pods = LargePods(self.pods, self.claims)
 
         self.workload_objects = objects.WorkloadObjects(self.pods, weakly(self._owners_read))
         self._owners, self._pods_seen = self.workload_objects.owners, -inf
@@ -143,6 +150,7 @@ class ClusterState:
             self._assumptions,
             self.fill,
             self.exemptions,
+            self.last_settings,
         )
         self.withdrawn = self._pools.withdrawn
         self.withdrawals = self._pools.withdrawals
@@ -245,7 +253,7 @@ class ClusterState:
         kind = event.raw.get("kind")
         known = self.routes.get(kind) if isinstance(kind, str) else None
         if known is None:
-            return Changes()
+            return self._pools.restore(event.raw) if kind == names.POOL_KIND else Changes()
         try:
             view = known.parse(event.raw)
         except BadObject as problem:
@@ -274,9 +282,13 @@ class ClusterState:
 
     def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
         self._releasing(key, now)
+        if self.last_settings.by_pool and (claim := self.claims.get(key)) and claim.meta.uid in self.assumed:
+            self._note_settings(claim, now)
         return self._claim_changed(key, self._claims.remove(key, now))
 
     def _claim_changed(self, key: ClaimKey, changes: Changes) -> Changes:
+        if self.large_pods.is_followed:
+            self.large_pods.changed(self.pods_of_claim.get(key, ()))
         if self.lock_limits and (exempted := self.exemptions.claims_changed((key,))):
             return changes | Changes(exempted)
         return changes
@@ -285,6 +297,21 @@ class ClusterState:
         if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
             for feature in self.features:
                 feature.claim_releasing(claim, now)
+            if self.last_settings.by_pool or self.last_settings.never_started:
+                self._note_settings(claim, now)
+
+    def _note_settings(self, claim: Claim, now: float) -> None:
+        """No driver has seen a claim whose pods all still wait for their node."""
+        pods = [self.pods[key] for key in self.pods_of_claim.get(claim.key, ())]
+        for pod in pods:
+            self._note_never_started(pod, now)
+        self.last_settings.holder_ending(claim.meta.uid, was_used=not pods or any(p.node_name for p in pods))
+
+    def _note_never_started(self, pod: Pod, now: float) -> None:
+        for claim in self.claims_of(pod):
+            devices = self.ledger.devices_of(claim.meta.uid) if claim.allocation is not None else ()
+            if any(never_started(claim, pod, device, now, self.options.grace) for device in devices):
+                self.last_settings.never_started.add(claim.meta.uid)
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before, self._pods_seen = self.pods.get(pod.key), now
@@ -318,6 +345,10 @@ class ClusterState:
 
     def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
         self.workload_objects.follow(before, pod)
+        if self.large_pods.is_followed and (either := pod or before):
+            self.large_pods.changed((either.key,))
+        if self.last_settings.by_pool and before and (pod is None or pod.phase == "Failed"):
+            self._note_never_started(before, now)
         if self.lock_limits and (exempted := self.exemptions.pod_changed(before, pod)):
             changes |= Changes(exempted)
         for feature in self.features:

@@ -26,6 +26,7 @@ from sharing_affinity.allocator.sieve import OfferCache
 from sharing_affinity.api import DeviceClass, RequestSpec
 from sharing_affinity.engine.hints import Hint, Hints, indexed
 from sharing_affinity.engine.queue.turns import Turns
+from sharing_affinity.engine.state.last_settings import LastSettings
 from sharing_affinity.engine.state.node_index import NodeIndex, place_of
 from sharing_affinity.locks import Ledger
 from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice, PoolId, PoolState, for_scheduler
@@ -101,8 +102,15 @@ class Matches:
 class DeviceIndex:
     """Matching devices by signature. The owner reports changes of ``pools`` and ``ledger``."""
 
-    def __init__(self, pools: Mapping[PoolId, Pool], ledger: Ledger, selectors: Selectors, room: int) -> None:
-        self._pools = pools
+    def __init__(
+        self,
+        pools: Mapping[PoolId, Pool],
+        ledger: Ledger,
+        selectors: Selectors,
+        room: int,
+        last_settings: LastSettings,
+    ) -> None:
+        self._pools, self._last_settings = pools, last_settings
         self._ledger = ledger
         self._selectors = selectors
         self._entries: OrderedDict[Signature, Matches] = OrderedDict()
@@ -360,7 +368,8 @@ class DeviceIndex:
         if verdicts is None or pool is None or not pool.affinity:
             entry.where.put(pool_id, None)
         else:
-            entry.where.put(pool_id, place_of(pool, verdicts, self._ledger))
+            known = self._last_settings.by_pool.get(pool_id) if pool.keeps_setting else None
+            entry.where.put(pool_id, place_of(pool, verdicts, self._ledger, known.devices if known else None))
 
 
 def _size(key: Signature) -> int:

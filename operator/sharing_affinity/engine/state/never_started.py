@@ -5,9 +5,13 @@ The answers follow from the objects and the time alone, so a restart of the oper
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId
+
+if TYPE_CHECKING:
+    from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
 def never_started(claim: Claim, pod: Pod, device: DeviceId, now: float, grace: float) -> bool:

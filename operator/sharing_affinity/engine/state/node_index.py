@@ -16,8 +16,10 @@ from typing import Any, Final
 
 from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Quantity, quantity
+from sharing_affinity.api.last_settings import UNUSED, LastSetting
 from sharing_affinity.api.slices import Capacity
 from sharing_affinity.api.taints import Taint
+from sharing_affinity.engine.state.clean_settings import CleanDevice, CleanSettings
 from sharing_affinity.locks import Ledger, LockState, Occupancy
 from sharing_affinity.nodes.usage import add, keep_sorted
 from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice
@@ -138,7 +140,8 @@ class Place:
     ``clean`` is the free capacity on devices without a lock, ``keys`` that on locked devices, by lock.
     A device is in ``keys`` once more for each preferred value of its holders: see :func:`with_preferred`.
     ``locked`` is the number of devices by lock, and ``total`` the capacity if all devices were free.
-    ``tainted`` has the taints of each device with more than the fence, and whether it is clean."""
+    ``tainted`` has the taints of each device with more than the fence, and whether it is clean.
+    ``settings`` has the clean devices of a pool that keeps its setting, the least retention first."""
 
     node: str
     extractors: ExtractorSet
@@ -150,6 +153,7 @@ class Place:
     clean_devices: int = 0
     stock: Stock | None = field(default=None, compare=False)
     tainted: Sequence[tuple[Sequence[Taint], bool]] = ()
+    settings: Sequence[CleanDevice] = ()
 
 
 @dataclass(slots=True)
@@ -187,6 +191,7 @@ class NodeIndex:
         default_factory=dict
     )
     remote: int = 0
+    clean_settings: CleanSettings = field(default_factory=CleanSettings)
 
     def put(self, pool: tuple[str, str], place: Place | None) -> None:
         """Replace the place of a pool; ``None`` removes it."""
@@ -202,6 +207,10 @@ class NodeIndex:
             return
         if not (before and place and before.total == place.total and before.tainted == place.tainted):
             self._regroup(pool, before, place)
+        if (before and before.settings) or (place and place.settings):
+            self.clean_settings.replace(
+                pool, before.settings if before else (), place.settings if place else ()
+            )
         if before is not None:
             _remove(self, before)
             del self.places[pool]
@@ -222,8 +231,13 @@ class NodeIndex:
         return any(has_room(self.places[pool].total, wanted) for pool in pools if pool in self.places)
 
 
-def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
-    """Compute the place of a pool. ``matching`` are the names of the matching devices."""
+def place_of(
+    pool: Pool, matching: Collection[str], ledger: Ledger, last: Mapping[str, LastSetting] | None = None
+) -> Place:
+    """Compute the place of a pool. ``matching`` are the names of the matching devices.
+
+    ``last`` has the last settings of its devices, if it keeps them."""
+    settings: list[CleanDevice] = []
     keys: dict[KeyMap, Room] = {}
     locked: Counter[KeyMap] = Counter()
     devices = clean_devices = 0
@@ -248,6 +262,11 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
         if occupancy.state is LockState.CLEAN:
             clean = whole if clean is None else _larger(clean, whole)
             clean_devices += 1
+            if last is not None:
+                repelling = len(device.taints) > device.fenced and [
+                    t for t in device.taints if t.blocks_operator
+                ]
+                settings.append(CleanDevice(last.get(device.name, UNUSED), device.name, repelling or ()))
         elif occupancy.state is LockState.LOCKED:
             locked[occupancy.keys] += 1
             if not is_used_up(occupancy, device):
@@ -259,7 +278,19 @@ def place_of(pool: Pool, matching: Collection[str], ledger: Ledger) -> Place:
                         keys[entry] = _larger(keys.get(entry, left), left)
     node, stock = pool.node_name, Stock(pool, matching, states) if pool.node_name else None
     extractors = driver, pool.extractors
-    return Place(node, extractors, keys, clean, devices, locked, total, clean_devices, stock, tainted or ())
+    return Place(
+        node,
+        extractors,
+        keys,
+        clean,
+        devices,
+        locked,
+        total,
+        clean_devices,
+        stock,
+        tainted or (),
+        sorted(settings) if settings else (),
+    )
 
 
 def with_preferred(lock: KeyMap, preferred: tuple[str, str]) -> KeyMap:

@@ -16,6 +16,7 @@ from sharing_affinity.api import (
     TaintRule,
 )
 from sharing_affinity.api.bounds import LockLimits
+from sharing_affinity.api.last_settings import read_stored_settings
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.reservations.exemptions import Exemptions
@@ -24,6 +25,7 @@ from sharing_affinity.engine.state.breaches import Breaches
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.fill import Fill
 from sharing_affinity.engine.state.holders import Holders
+from sharing_affinity.engine.state.last_settings import LastSettings
 from sharing_affinity.engine.state.pool_cache import PoolCache, Refreshed
 from sharing_affinity.engine.state.withdrawals import Withdrawals
 from sharing_affinity.engine.types import Changes, Options, PoolId
@@ -47,7 +49,9 @@ class PoolTracker:
         assumptions: Assumptions,
         fill: Fill,
         exemptions: Exemptions,
+        last_settings: LastSettings,
     ) -> None:
+        self._last_settings = last_settings
         self._pool_cache, self._holders, self._device_index = pool_cache, holders, device_index
         self._claims, self._assumptions, self._fill = claims, assumptions, fill
         self.pools, self._exemptions = pool_cache.pools, exemptions
@@ -89,6 +93,14 @@ class PoolTracker:
         self._set_limits(driver.meta.name, driver.lock_limits)
         self.breaches.look_again(driver.meta.name, self._claims.values())
         return self._refresh_or_mark(pools, now)
+
+    def restore(self, view: object) -> Changes:
+        """Take the last settings of a SharingAffinityPool."""
+        stored = read_stored_settings(view)
+        if stored is None or not self._last_settings.restore(stored):
+            return Changes()
+        self._device_index.pool_touched(stored.pool)
+        return Changes(pools=frozenset({stored.pool}))
 
     def apply_version(self, version: KubernetesVersion, now: float) -> Changes:
         return self._refresh_or_mark(self._pool_cache.put_version(version), now)
@@ -147,6 +159,7 @@ class PoolTracker:
         """Update the state that depends on a pool."""
         before, after = pool.before, pool.after
         self._device_index.pool_changed(pool.id)
+        self._last_settings.pool_changed(pool.id)
         for version in filter(None, (before, after)):
             self._fill.devices_changed(version.node_name)
         self.withdrawals.changed(pool.id)

@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from sharing_affinity.api import quantity, reasons
-from sharing_affinity.api.keys import cut
+from sharing_affinity.api.keys import KeyMap, cut
+from sharing_affinity.api.last_settings import VALUE
 from sharing_affinity.api.reasons import ExtractorReason
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks, SliceStatus
 from sharing_affinity.engine.types import NODE_DOWN, WITHDRAWN
@@ -19,8 +20,6 @@ DEVICES: Final = 1024
 ROOM: Final = 600 * 1024
 """Maximum size of the devices in a view, in bytes. etcd accepts 1.5 MiB, and the API server adds managed
 fields."""
-VALUE: Final = 256
-"""Maximum length of a lock's value in a view."""
 
 
 def pool_status(locks: PoolLocks) -> dict[str, Any]:
@@ -48,6 +47,8 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     # Only if there are any: an older definition refuses the whole status because of the field.
     if closed := sum(device.closed_for is not None for device in devices):
         status["counts"]["closed"] = closed
+    if locks.extractors_hash:
+        status["extractorsHash"] = locks.extractors_hash
     return status
 
 
@@ -119,12 +120,16 @@ def make_condition(kind: str, status: bool, reason: str, message: str) -> dict[s
 def _summary(device: DeviceLock) -> str:
     marks = ["closed"] * bool(device.closed_for) + ["node down"] * device.node_down
     if not device.holders:
+        marks += [f"last {_setting(device.last_setting)}"] if device.last_setting else []
         return f"{device.device} ({', '.join(marks)})" if marks else ""
     count = ", ".join([str(len(device.holders)), *marks])
     if device.state is DeviceState.LOCKED:
-        lock = " ".join(f"{key}={cut(value, 40)}" for key, value in device.keys)
-        return f"{device.device} {lock} ({count})"
+        return f"{device.device} {_setting(device.keys)} ({count})"
     return f"{device.device} {'Withdrawn' if device.reason == WITHDRAWN else device.state.value} ({count})"
+
+
+def _setting(keys: KeyMap) -> str:
+    return " ".join(f"{key}={cut(value, 40)}" for key, value in keys)
 
 
 def _listed(devices: Iterable[DeviceLock]) -> Iterator[dict[str, Any]]:
@@ -160,6 +165,10 @@ def _device(device: DeviceLock) -> dict[str, Any]:
         view["message"] = cut("; ".join(texts), 1024)
     if device.state is DeviceState.LOCKED:
         view["lock"] = {key: cut(value, VALUE) for key, value in device.keys}
+    if device.last_setting:
+        view["lastSetting"] = dict(device.last_setting)
+    if device.retention:
+        view["retention"] = device.retention
     if device.capacity:
         view["capacity"] = {name: total for name, _, total in device.capacity[:64]}
         view["freeCapacity"] = {

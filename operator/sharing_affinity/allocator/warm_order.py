@@ -1,0 +1,34 @@
+"""The order of a node's clean devices, for a driver that keeps its setting.
+
+1. Devices that last had the request's setting, the most retention first.
+2. Other devices, the least retention first.
+3. Devices that last had the setting of another request of the pod.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from sharing_affinity.allocator.model import Candidate, Leaf, Problem
+from sharing_affinity.api.last_settings import LastSetting, setting_of
+from sharing_affinity.extraction import Extracted
+from sharing_affinity.locks import DeviceId
+
+
+def key(
+    problem: Problem, leaf: Leaf, last_setting: Callable[[DeviceId], LastSetting]
+) -> Callable[[Candidate], tuple[int, float]]:
+    """Return the sort key for the devices of a request."""
+    wanted = {
+        (pool, setting_of(found.keys), claim == leaf.claim and name == leaf.name)
+        for (pool, claim, name), found in problem.keys.items()
+        if isinstance(found, Extracted) and found.keys
+    }
+
+    def rank(candidate: Candidate) -> tuple[int, float]:
+        (retention, keys), pool = last_setting(candidate.id), candidate.id[:2]
+        if (pool, keys, True) in wanted:
+            return 1, -retention
+        return 3 if (pool, keys, False) in wanted else 2, retention
+
+    return rank

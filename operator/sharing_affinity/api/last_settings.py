@@ -1,0 +1,73 @@
+"""The last setting of a device, and how the status of a SharingAffinityPool stores it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import astuple
+from functools import lru_cache
+from hashlib import sha256
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import names
+from sharing_affinity.api.errors import BadObject
+from sharing_affinity.api.extractors import Extractor
+from sharing_affinity.api.keys import NAMESPACE_KEY, KeyMap, cut, key_map
+from sharing_affinity.api.reader import Reader
+
+KEEPS_SETTING: Final = "keepsSetting"
+VALUE: Final = 256
+"""Maximum length of a value in a SharingAffinityPool, and so in a last setting."""
+_MAX_RETENTION: Final = 1e9
+
+
+class LastSetting(NamedTuple):
+    """Of two clean devices, the one with the lower ``retention`` changes its setting first.
+
+    ``keys`` is empty if the setting is not known."""
+
+    retention: float = 0.0
+    keys: KeyMap = ()
+
+
+UNUSED: Final = LastSetting()
+
+
+class StoredSettings(NamedTuple):
+    """By device: the last settings of the clean ones, and the settings of the ``locked`` ones."""
+
+    pool: tuple[str, str]
+    extractors_hash: str
+    clean: Mapping[str, LastSetting]
+    locked: Mapping[str, KeyMap]
+
+
+def setting_of(lock: KeyMap) -> KeyMap:
+    """Return what a device keeps of a lock. The namespace is no part of it."""
+    return tuple([(key, cut(value, VALUE)) for key, value in lock if key != NAMESPACE_KEY])
+
+
+@lru_cache(maxsize=64)
+def extractors_hash(extractors: tuple[Extractor, ...]) -> str:
+    return sha256(json.dumps(list(map(astuple, extractors))).encode()).hexdigest()[:16]
+
+
+def read_stored_settings(raw: object) -> StoredSettings | None:
+    """Read a SharingAffinityPool. Damaged devices are left out. ``None``: it stores no settings."""
+    with suppress(BadObject):
+        root = Reader.document_of(raw, names.POOL_KIND)
+        spec, status = root.obj("spec"), root.obj("status")
+        pool, extractors = (spec.text("driver"), spec.text("pool")), status.text("extractorsHash", None)
+        clean: dict[str, LastSetting] = {}
+        locked: dict[str, KeyMap] = {}
+        for entry in status.items("devices"):
+            with suppress(BadObject):
+                device = Reader.document_of(entry, "device")
+                if device.has("lock"):
+                    locked[device.text("name")] = setting_of(key_map(device.text_map("lock")))
+                elif isinstance(kept := entry.get("retention"), int | float) and 0 < kept < _MAX_RETENTION:
+                    keys = setting_of(key_map(device.text_map("lastSetting")))
+                    clean[device.text("name")] = LastSetting(float(kept), keys)
+        return StoredSettings(pool, extractors, clean, locked)
+    return None

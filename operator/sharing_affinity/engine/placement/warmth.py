@@ -1,0 +1,216 @@
+"""Ranks nodes by the last settings of their clean devices, for drivers that keep their setting.
+
+A clean device is *warm* for a request that has its last setting, and else *cold*. A node is better with fewer
+cold starts. Among equals, the best one replaces the setting with the least retention
+(:mod:`~sharing_affinity.engine.state.last_settings`), or else uses the warm device with the most, so that
+spare copies of a setting age.
+
+That scatters pods, and larger ones need whole nodes. So a cold start takes the last whole node only if it has
+to. While whole nodes are *scarce* for larger pods, their devices count as cold, and :mod:`waste` decides
+instead of retention.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+from itertools import chain, islice
+from math import inf
+from typing import Final, NamedTuple, cast
+
+from sharing_affinity.allocator import Solution
+from sharing_affinity.api import KeyMap, Node
+from sharing_affinity.api.last_settings import LastSetting, setting_of
+from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.node_order import Supply, reaching
+from sharing_affinity.engine.placement.packing import newly_locked
+from sharing_affinity.engine.placement.pod_claims import Alternative
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.node_index import NodeIndex
+from sharing_affinity.pools import PoolId
+
+_PER_POD: Final = 2
+"""Whole nodes are scarce unless there are more than this many for each larger pod that runs or waits."""
+_PATIENCE: Final = 100
+"""Maximum number of nodes of one list to try for one draw."""
+
+Ways = Sequence[tuple[Alternative, Supply]]
+
+
+class Cost(NamedTuple):
+    """What a node costs a pod in settings. Less is better."""
+
+    cold: int = 0
+    retention: float = 0.0
+
+
+NOTHING: Final = Cost()
+
+
+def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
+    """Count the warm and the cold starts of a solution."""
+    are_warm = [
+        state.last_settings.of(one.candidate.id).keys == setting_of(one.keys)
+        for one in newly_locked(state, solution)
+        if one.candidate.pool.keeps_setting
+    ]
+    return sum(are_warm), len(are_warm) - sum(are_warm)
+
+
+def warmth_of(attempt: Attempt, supplies: Sequence[Sequence[Supply]]) -> Warmth | None:
+    """``None``: no last setting can make a difference for the pod."""
+    requests = chain.from_iterable(attempt.pod_claims.alternatives)
+    ways = zip(requests, chain.from_iterable(supplies), strict=True)
+    keeping = [(way, own) for way, own in ways if own.lock and way.matches[0].where.clean_settings]
+    return Warmth(attempt, keeping) if keeping and attempt.state.options.packing else None
+
+
+class Warmth:
+    """``ways`` are the alternatives that may get a clean device of such a driver."""
+
+    def __init__(self, attempt: Attempt, ways: Ways) -> None:
+        self._attempt, self._state = attempt, attempt.state
+        self._settings = {id(way): _settings(supply) for way, supply in ways}
+        self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
+        self._size = sum(min(w.spec.count for w in ways) for ways in attempt.pod_claims.alternatives)
+        self._lists = [names for way in ways for names in self._candidates(*way)]
+
+    # --- the nodes to look at ---
+
+    def draw(self, each: int) -> Iterator[Node]:
+        """Yield the next nodes that fit: ``each`` with a warm device, and with the least retention."""
+        nodes, fits = self._state.nodes, self._attempt.fits
+        for names, supply in self._lists:
+            known = (
+                nodes[name] for name in islice(names, _PATIENCE) if name in nodes and name in supply.open
+            )
+            yield from islice(filter(fits, known), each)
+
+    def _candidates(self, way: Alternative, supply: Supply) -> Iterator[tuple[Iterator[str], Supply]]:
+        index = way.matches[0].where.clean_settings
+        for driver, keys in sorted(self._settings[id(way)]):
+            yield self._nodes_of(index.warm(driver, keys)), supply
+            if not self._scarce_from < inf:
+                yield self._nodes_of(index.coldest(driver)), supply
+
+    def _nodes_of(self, pools: Iterable[PoolId]) -> Iterator[str]:
+        for pool in map(self._state.pools.__getitem__, pools):
+            if pool.node_name:
+                yield pool.node_name
+            else:
+                places = (one.device if one.slice.per_device else one.slice for one in pool.devices)
+                for place in {id(place): place for place in places}.values():
+                    yield from sorted(reaching(self._state, place))
+
+    # --- their costs ---
+
+    def promised(self, node: Node, ways: Ways) -> Cost:
+        """The least cost that the index allows."""
+        warm: list[float] = []
+        cold: list[float] = []
+        taken: set[tuple[PoolId, str]] = set()
+        for way, supply in ways:
+            settings, where = self._settings.get(id(way), ()), way.matches and way.matches[0].where
+            if not settings or not where:
+                continue
+            wanted, clean = self._clean(node, way, supply, where)
+            ranked = sorted(
+                (
+                    (False, -last.retention) if (pool[0], last.keys) in settings else (True, last.retention),
+                    pool,
+                    name,
+                )
+                for pool, name, last in clean
+                if (pool, name) not in taken
+            )
+            for (is_cold, retention), pool, name in ranked[:wanted]:
+                (cold if is_cold else warm).append(retention)
+                taken.add((pool, name))
+            cold += [0.0] * (wanted - len(ranked))  # devices of pools that keep no setting
+        return self._cost(node, warm, cold)
+
+    def _clean(
+        self, node: Node, way: Alternative, supply: Supply, where: NodeIndex
+    ) -> tuple[int, list[tuple[PoolId, str, LastSetting]]]:
+        """How many clean devices a request needs on a node, and those that it may get."""
+        pools = (one.pool.id for one in self._state.pool_cache.node_pools(node))
+        places = [(pool, where.places[pool]) for pool in pools if pool in where.places]
+        wanted, tolerations = supply.devices, way.spec.tolerations
+        if node.meta.name in supply.packed:
+            locks = cast("frozenset[tuple[str, KeyMap]]", supply.lock)
+            wanted -= sum(place.locked.get(keys, 0) for _, place in places for _, keys in locks)
+        if wanted <= 0:
+            return 0, []
+        return wanted, [
+            (pool, name, last)
+            for pool, place in places
+            for last, name, taints in place.settings
+            if not taints or all(any(t.tolerates(taint) for t in tolerations) for taint in taints)
+        ]
+
+    def found(self, node: Node, solution: Solution) -> Cost:
+        """The cost of the devices that a search has found."""
+        warm: list[float] = []
+        cold: list[float] = []
+        for one in newly_locked(self._state, solution):
+            if one.candidate.id[0] in self._drivers:
+                last = self._state.last_settings.of(one.candidate.id)
+                if last.keys == setting_of(one.keys):
+                    warm.append(-last.retention)
+                else:
+                    cold.append(last.retention)
+        return self._cost(node, warm, cold)
+
+    def _cost(self, node: Node, warm: Sequence[float], cold: Sequence[float]) -> Cost:
+        if not warm and not cold:
+            return NOTHING
+        if self._scarce_from < inf:
+            is_kept = self._whole_size(node) >= self._scarce_from
+            return Cost(len(cold) + len(warm) * is_kept)
+        if not cold:
+            return Cost(0, min(warm))
+        size = self._whole_size(node)
+        return Cost(len(cold), inf if size > self._size and self._whole_nodes(size) == 1 else max(cold))
+
+    # --- whole nodes ---
+
+    @cached_property
+    def _whole(self) -> list[tuple[int, int]]:
+        """For each type of node, its number of devices and of whole nodes."""
+        fill = self._state.fill
+        fill.refresh()
+        return [(one.devices, len(names)) for one, names in fill.whole.items() if one.driver in self._drivers]
+
+    def _whole_nodes(self, size: int) -> int:
+        return sum(nodes for devices, nodes in self._whole if devices >= size)
+
+    def _whole_size(self, node: Node) -> int:
+        """The number of a node's devices if all are clean, else 0."""
+        for devices in self._state.fill.of.get(node.meta.name, ()) if self._whole else ():
+            if devices.type.driver in self._drivers and devices.clean == devices.type.devices:
+                return devices.clean
+        return 0
+
+    @cached_property
+    def _scarce_from(self) -> float:
+        """The smallest size of node that is scarce for larger pods."""
+        state, larger = self._state, list[tuple[int, int]]()
+        for (name, size), pods in state.large_pods.counts().items():
+            if size > self._size and (device_class := state.classes.get(name)) is not None:
+                for driver in self._drivers:
+                    if state.device_index.may_match(device_class, driver):
+                        larger.append((min(size, state.fill.largest(driver)), pods))
+        return min(
+            (
+                size
+                for size, _ in larger
+                if size > self._size
+                and self._whole_nodes(size) <= _PER_POD * sum(n for other, n in larger if other >= size)
+            ),
+            default=inf,
+        )
+
+
+def _settings(supply: Supply) -> frozenset[tuple[str, KeyMap]]:
+    locks = cast("frozenset[tuple[str, KeyMap]]", supply.lock)
+    return frozenset((driver, setting_of(keys)) for driver, keys in locks)

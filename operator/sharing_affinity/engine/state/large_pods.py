@@ -1,0 +1,57 @@
+"""Counts the pods that run or wait with several devices of one DeviceClass.
+
+Nothing is followed before the first question, so only drivers that keep their setting pay for this.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.names import MAX_RESULTS_PER_CLAIM
+from sharing_affinity.engine.state.assumptions import ClaimKey
+from sharing_affinity.engine.types import PodKey
+from sharing_affinity.nodes.usage import add
+
+Size = tuple[str, int]
+"""A DeviceClass, and a number of its devices."""
+
+
+class LargePods:
+    def __init__(self, pods: Mapping[PodKey, Pod], claims: Mapping[ClaimKey, Claim]) -> None:
+        self._pods, self._claims = pods, claims
+        self.is_followed = False
+        self._changed: set[PodKey] = set()
+        self._sizes: dict[PodKey, list[Size]] = {}
+        self._counts: dict[Size, int] = {}
+
+    def changed(self, pods: Iterable[PodKey]) -> None:
+        """These pods, or their claims, have changed."""
+        self._changed.update(pods)
+        if len(self._changed) > 2 * len(self._pods):  # nobody asks any more
+            self.is_followed, self._changed, self._sizes, self._counts = False, set(), {}, {}
+
+    def counts(self) -> Mapping[Size, int]:
+        changed = self._changed if self.is_followed else self._pods
+        self.is_followed, self._changed = True, set()
+        for key in changed:
+            for size in self._sizes.pop(key, ()):
+                add(self._counts, size, -1)
+            if (pod := self._pods.get(key)) and pod.claims and not pod.finished and (sizes := self._of(pod)):
+                self._sizes[key] = sizes
+                for size in sizes:
+                    add(self._counts, size, 1)
+        return self._counts
+
+    def _of(self, pod: Pod) -> list[Size]:
+        devices: Counter[str] = Counter()
+        for entry in pod.claims:
+            claim = self._claims.get((pod.meta.namespace, entry.claim))
+            for request in claim.requests if claim is not None else ():
+                for _, spec in request.alternatives()[:1]:
+                    if not spec.admin:
+                        devices[spec.device_class] += (
+                            MAX_RESULTS_PER_CLAIM if spec.mode == "All" else spec.count
+                        )
+        return [size for size in devices.items() if size[1] > 1]

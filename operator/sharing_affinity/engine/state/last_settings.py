@@ -1,0 +1,102 @@
+"""The last setting of each device whose driver keeps it. It is a hint: it ranks devices, and refuses none.
+
+The *retention* of a device estimates how likely its setting is to be asked for again, as in a cache that
+evicts the least frequently used entry, with aging. Each holder that ends adds a point. The driver's *floor*
+rises to the retention of each setting that is replaced, and a new setting starts there. So a setting that was
+asked for several times outlasts one that was asked for once, but not for ever. Among equals, the device that
+has been free for longest goes first. No clock is needed, so this works for seconds as for days.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from sharing_affinity.api.last_settings import (
+    UNUSED,
+    LastSetting,
+    StoredSettings,
+    extractors_hash,
+    setting_of,
+)
+from sharing_affinity.locks import DeviceId, Ledger, LockState
+from sharing_affinity.pools import Pool, PoolId
+
+_LEAD: Final = 4
+"""The most points above the floor. A setting that nobody wants any more outlasts this many new ones."""
+_DIGITS: Final = 6
+_TICK: Final = 10.0**-_DIGITS
+"""The floor rises by this with each holder that ends."""
+
+
+@dataclass(slots=True)
+class PoolSettings:
+    extractors_hash: str
+    devices: dict[str, LastSetting] = field(default_factory=dict)
+
+
+class LastSettings:
+    """A locked device still has the entry from before its holders, until one of them ends."""
+
+    def __init__(self, pools: Mapping[PoolId, Pool], ledger: Ledger) -> None:
+        self._pools, self._ledger = pools, ledger
+        self.by_pool: dict[PoolId, PoolSettings] = {}
+        """The pools that keep their setting, or did when they were last complete."""
+        self._floors: dict[str, float] = {}
+        self.never_started: set[str] = set()
+        """The UIDs of holders whose pod has ended, and never started."""
+
+    def of(self, device: DeviceId) -> LastSetting:
+        known = self.by_pool.get(device[:2])
+        return UNUSED if known is None else known.devices.get(device[2], UNUSED)
+
+    def pool_changed(self, pool_id: PoolId) -> None:
+        """End the entries of devices that are gone, or have other extractors. An incomplete pool shows
+        neither."""
+        pool = self._pools.get(pool_id)
+        if pool is None or not pool.affinity or (pool.complete and not pool.keeps_setting):
+            self.by_pool.pop(pool_id, None)
+        elif pool.complete:
+            known, extractors = self.by_pool.get(pool_id), extractors_hash(pool.extractors)
+            if known is None or known.extractors_hash != extractors:
+                known = self.by_pool[pool_id] = PoolSettings(extractors)
+            for name in known.devices.keys() - {device.name for device in pool.listed}:
+                if not self._ledger.occupancy((*pool_id, name)).holds:  # drivers may withdraw held devices
+                    del known.devices[name]
+
+    def holder_ending(self, uid: str, *, was_used: bool) -> None:
+        """Note the settings of a claim that is about to lose its devices."""
+        has_started = uid not in self.never_started
+        self.never_started.discard(uid)
+        for device in dict.fromkeys(self._ledger.devices_of(uid) if was_used else ()):
+            if (known := self.by_pool.get(device[:2])) is not None:
+                occupancy, before = self._ledger.occupancy(device), known.devices.get(device[2], UNUSED)
+                keys = (
+                    setting_of(occupancy.keys) if has_started and occupancy.state is LockState.LOCKED else ()
+                )
+                floor = self._floors.get(device[0], 0.0) + _TICK
+                if keys != before.keys or not keys:
+                    floor = max(floor, before.retention)
+                retention = min(max(floor, before.retention) + 1, floor + _LEAD)
+                self._floors[device[0]] = floor
+                known.devices[device[2]] = LastSetting(round(retention, _DIGITS), keys)
+
+    def restore(self, stored: StoredSettings) -> bool:
+        """Take the entries that are missing. Returns whether the pool can have any."""
+        pool = self._pools.get(stored.pool)
+        if pool is None or not pool.affinity or (pool.complete and not pool.keeps_setting):
+            return False
+        known = self.by_pool.setdefault(stored.pool, PoolSettings(stored.extractors_hash))
+        if known.extractors_hash != stored.extractors_hash:
+            return False
+        highest = max((one.retention for one in stored.clean.values()), default=0.0)
+        floor = self._floors[pool.driver] = max(self._floors.get(pool.driver, 0.0), highest - _LEAD)
+        ended = {
+            name: LastSetting(round(max(highest, floor + 1), _DIGITS), keys)
+            for name, keys in stored.locked.items()
+            if not self._ledger.occupancy((*pool.id, name)).holds
+        }
+        known.devices = {**stored.clean, **ended, **known.devices}
+        self.pool_changed(pool.id)
+        return True
