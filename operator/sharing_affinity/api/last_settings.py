@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import astuple
 from functools import lru_cache
@@ -35,12 +35,12 @@ UNUSED: Final = LastSetting()
 
 
 class StoredSettings(NamedTuple):
-    """By device: the last settings of the clean ones, and the settings of the ``locked`` ones."""
+    """The last settings of a pool's devices. Those that were ``locked`` have the setting of their lock."""
 
     pool: tuple[str, str]
     extractors_hash: str
-    clean: Mapping[str, LastSetting]
-    locked: Mapping[str, KeyMap]
+    devices: Mapping[str, LastSetting]
+    locked: Collection[str]
 
 
 def setting_of(lock: KeyMap) -> KeyMap:
@@ -59,15 +59,14 @@ def read_stored_settings(raw: object) -> StoredSettings | None:
         root = Reader.document_of(raw, names.POOL_KIND)
         spec, status = root.obj("spec"), root.obj("status")
         pool, extractors = (spec.text("driver"), spec.text("pool")), status.text("extractorsHash", None)
-        clean: dict[str, LastSetting] = {}
-        locked: dict[str, KeyMap] = {}
+        devices, locked = dict[str, LastSetting](), set[str]()
         for entry in status.items("devices"):
             with suppress(BadObject):
                 device = Reader.document_of(entry, "device")
-                if device.has("lock"):
-                    locked[device.text("name")] = setting_of(key_map(device.text_map("lock")))
-                elif isinstance(kept := entry.get("retention"), int | float) and 0 < kept < _MAX_RETENTION:
-                    keys = setting_of(key_map(device.text_map("lastSetting")))
-                    clean[device.text("name")] = LastSetting(float(kept), keys)
-        return StoredSettings(pool, extractors, clean, locked)
+                name, retention = device.text("name"), entry.get("retention", 0)
+                keys = key_map(device.text_map("lock") or device.text_map("lastSetting"))
+                if isinstance(retention, int | float) and 0 <= retention < _MAX_RETENTION:
+                    devices[name] = LastSetting(float(retention), setting_of(keys))
+                    locked.update([name] if device.has("lock") else ())
+        return StoredSettings(pool, extractors, devices, locked)
     return None

@@ -558,8 +558,8 @@ class DeviceLock:
     node_down: bool = False
     """Whether all nodes that reach the device are down."""
     last_setting: KeyMap = ()
-    retention: float = 0.0
     """Only for a clean device of a driver that keeps its setting."""
+    retention: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)

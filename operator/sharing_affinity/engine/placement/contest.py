@@ -29,7 +29,7 @@ from sharing_affinity.nodes import static_reason
 MAX_COMPARED: Final = 16
 """Maximum number of nodes to search only because they may need fewer new locks."""
 _WARM: Final = 2
-"""Nodes to add from each list of `Warmth.draw`. A pod with preferences gets four times as many."""
+"""Nodes to add from each list of `Warmth.draw`. Four times as many for preferences, or several devices."""
 _NAME: Final = attrgetter("meta.name")
 
 
@@ -120,7 +120,7 @@ class Contest:
         self._drawn = self._corrected + 1
         prefers = scorer.attractions or pod.preferences.nodes or not scorer.spreads_by_default
         known = {entry.node.meta.name: entry for entry in entries}
-        for node in warmth.draw(_WARM * (4 if prefers else 1)):
+        for node in warmth.draw(_WARM * (4 if prefers or warmth.size > 1 else 1)):
             known.setdefault(node.meta.name, self._enter(node))
         return [known[name] for name in sorted(known)]
 
@@ -162,7 +162,7 @@ class Contest:
                 locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
                 # Beyond its limit, default spreading only chooses among the devices that are in use.
                 sharing = (1,) if entry.opens or saves_nothing else (0, -spread[index], replicas)
-                cold, retention = NOTHING if self._warmth is None else self._cost(entry)
+                cold, retention, _ = NOTHING if self._warmth is None else self._cost(entry)
                 apart = -spread[index] if self._spreads else 0
                 standing = entry.needed, cold, apart, locks, sharing, retention
                 equals.setdefault(standing, []).append(index)
@@ -172,7 +172,8 @@ class Contest:
             if entry.waste is None:
                 entry.waste = gauge.waste(entry.node, self._ways(entry))
             is_last = entry.node.meta.name == self._last
-            return is_last, entry.waste.total, -spread[index], -storage[index], entry.waste.free
+            total = entry.waste.total + (entry.cost.waste if entry.cost else 0)
+            return is_last, total, -spread[index], -storage[index], entry.waste.free
 
         order: list[int] = []
         fewest = inf

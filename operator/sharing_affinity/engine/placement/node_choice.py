@@ -169,10 +169,8 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, contest: Contest) -
         return f"preferred keys: its devices suit the pod better than those of {rival.node}"
     if options.packing and own.new_locks < rival.new_locks:
         return f"packing: it needs fewer new locks than {rival.node}"
-    if costs and costs[own.node] < costs[rival.node]:
-        return f"warm devices: {_warmer(own, rival, costs[rival.node]).format(rival.node)}"
-    if own.cold > rival.cold and costs[own.node].cold <= costs[rival.node].cold:
-        return f"packing: it keeps {rival.node} whole for a larger pod, although a device there is warm"
+    if costs and (why := _by_warmth(own, rival, costs[own.node], costs[rival.node])):
+        return why.format(rival.node)
     if own.waste is not None and rival.waste is not None:
         mine, theirs = (own.waste.total, own.waste.free), (rival.waste.total, rival.waste.free)
         if mine < theirs:
@@ -182,14 +180,22 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, contest: Contest) -
     return "no node has a better score" if own.total == rival.total else "it is the best of the sampled nodes"
 
 
-def _warmer(own: NodeScore, rival: NodeScore, rival_cost: Cost) -> str:
+def _by_warmth(own: NodeScore, rival: NodeScore, mine: Cost, theirs: Cost) -> str:
+    if own.cold > rival.cold and mine.cold <= theirs.cold:
+        return "packing: larger pods need room, which counts more than the warm device on {}"
+    if mine >= theirs:
+        return ""
     if own.cold < rival.cold:
-        return "a device still has the pod's setting, and on {} one would have to change it"
-    if rival_cost.retention == inf or rival_cost.cold > rival.cold:
-        return "it keeps {} whole for a larger pod"
+        return "warm devices: a device still has the pod's setting, and on {} one would have to change it"
+    if theirs.retention == inf:
+        return "warm devices: it keeps {} whole for a larger pod"
+    if mine.waste < theirs.waste:
+        return "warm devices: it leaves {} to larger pods"
     if own.cold:
-        return "the setting that it replaces is less likely to be asked for again than that on {}"
-    return "its device has had the pod's setting more often, or more recently, than that on {}"
+        return (
+            "warm devices: the setting that it replaces is less likely to be asked for again than that on {}"
+        )
+    return "warm devices: its device has had the pod's setting more often or more recently than that on {}"
 
 
 def _takes_further(attempt: Attempt, node: str) -> bool:

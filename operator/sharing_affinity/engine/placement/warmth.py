@@ -6,14 +6,13 @@ cold starts. Among equals, the best one replaces the setting with the least rete
 spare copies of a setting age.
 
 That scatters pods, and larger ones need whole nodes. So a cold start takes the last whole node only if it has
-to. While whole nodes are *scarce* for larger pods, their devices count as cold, and :mod:`waste` decides
-instead of retention.
+to. While :mod:`room` is scarce, :mod:`waste` decides instead, with two additions: a warm device is worth a
+little, except on a whole node, and a node that is large enough for the larger pods costs a little more.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from functools import cached_property
 from itertools import chain, islice
 from math import inf
 from typing import Final, NamedTuple, cast
@@ -25,12 +24,15 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Supply, reaching
 from sharing_affinity.engine.placement.packing import newly_locked
 from sharing_affinity.engine.placement.pod_claims import Alternative
+from sharing_affinity.engine.placement.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.large_pods import ALL
 from sharing_affinity.engine.state.node_index import NodeIndex
 from sharing_affinity.pools import PoolId
 
-_PER_POD: Final = 2
-"""Whole nodes are scarce unless there are more than this many for each larger pod that runs or waits."""
+_WARM: Final = 0.1
+_LARGE_NODE: Final = 0.2
+"""The two additions to waste, in devices. They come from the trace of `bench trace waiting`."""
 _PATIENCE: Final = 100
 """Maximum number of nodes of one list to try for one draw."""
 
@@ -42,6 +44,7 @@ class Cost(NamedTuple):
 
     cold: int = 0
     retention: float = 0.0
+    waste: float = 0.0
 
 
 NOTHING: Final = Cost()
@@ -72,7 +75,9 @@ class Warmth:
         self._attempt, self._state = attempt, attempt.state
         self._settings = {id(way): _settings(supply) for way, supply in ways}
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
-        self._size = sum(min(w.spec.count for w in ways) for ways in attempt.pod_claims.alternatives)
+        requests = attempt.pod_claims.alternatives
+        self.size = sum(max(_devices(way) * (id(way) in self._settings) for way in own) for own in requests)
+        self._room = Room(attempt.state, self._drivers, self.size)
         self._lists = [names for way in ways for names in self._candidates(*way)]
 
     # --- the nodes to look at ---
@@ -90,7 +95,7 @@ class Warmth:
         index = way.matches[0].where.clean_settings
         for driver, keys in sorted(self._settings[id(way)]):
             yield self._nodes_of(index.warm(driver, keys)), supply
-            if not self._scarce_from < inf:
+            if not self._room.scarce:
                 yield self._nodes_of(index.coldest(driver)), supply
 
     def _nodes_of(self, pools: Iterable[PoolId]) -> Iterator[str]:
@@ -164,51 +169,17 @@ class Warmth:
     def _cost(self, node: Node, warm: Sequence[float], cold: Sequence[float]) -> Cost:
         if not warm and not cold:
             return NOTHING
-        if self._scarce_from < inf:
-            is_kept = self._whole_size(node) >= self._scarce_from
-            return Cost(len(cold) + len(warm) * is_kept)
+        if scarce := self._room.scarce:
+            size, is_whole = self._room.of(node.meta.name)
+            share = 0 if is_whole and size >= scarce else len(warm) / (len(warm) + len(cold))
+            return Cost(waste=_LARGE_NODE * (size >= scarce) - _WARM * share)
         if not cold:
             return Cost(0, min(warm))
-        size = self._whole_size(node)
-        return Cost(len(cold), inf if size > self._size and self._whole_nodes(size) == 1 else max(cold))
+        return Cost(len(cold), inf if self._room.is_last(node.meta.name) else max(cold))
 
-    # --- whole nodes ---
 
-    @cached_property
-    def _whole(self) -> list[tuple[int, int]]:
-        """For each type of node, its number of devices and of whole nodes."""
-        fill = self._state.fill
-        fill.refresh()
-        return [(one.devices, len(names)) for one, names in fill.whole.items() if one.driver in self._drivers]
-
-    def _whole_nodes(self, size: int) -> int:
-        return sum(nodes for devices, nodes in self._whole if devices >= size)
-
-    def _whole_size(self, node: Node) -> int:
-        """The number of a node's devices if all are clean, else 0."""
-        for devices in self._state.fill.of.get(node.meta.name, ()) if self._whole else ():
-            if devices.type.driver in self._drivers and devices.clean == devices.type.devices:
-                return devices.clean
-        return 0
-
-    @cached_property
-    def _scarce_from(self) -> float:
-        """The smallest size of node that is scarce for larger pods."""
-        state, larger = self._state, list[tuple[int, int]]()
-        for (name, size), pods in state.large_pods.counts().items():
-            if size > self._size and (device_class := state.classes.get(name)) is not None:
-                for driver in self._drivers:
-                    if state.device_index.may_match(device_class, driver):
-                        larger.append((min(size, state.fill.largest(driver)), pods))
-        return min(
-            (
-                size
-                for size, _ in larger
-                if size > self._size
-                and self._whole_nodes(size) <= _PER_POD * sum(n for other, n in larger if other >= size)
-            ),
-            default=inf,
-        )
+def _devices(way: Alternative) -> int:
+    return ALL if way.spec.mode == "All" else way.spec.count
 
 
 def _settings(supply: Supply) -> frozenset[tuple[str, KeyMap]]:

@@ -10,7 +10,6 @@ from sharing_affinity.api import Extractor, Quantity, names, quantity
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.keys import without_namespace
-from sharing_affinity.api.last_settings import UNUSED
 from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -121,7 +120,7 @@ def _device(
         )
     )
     owners = (one.owner for one in cluster.reservations.by_device.get(device, ()))
-    last = UNUSED if occupancy.holds else cluster.last_settings.of(device)
+    last = cluster.last_settings.of(device)
     return DeviceLock(
         device=device[2],
         state=state,
@@ -130,7 +129,7 @@ def _device(
         capacity=_capacity(occupancy, totals),
         reason=reason,
         closed_for=next(((one.namespace, one.name) for one in owners if one.kind == "Pod"), None),
-        last_setting=last.keys,
+        last_setting=() if occupancy.holds else last.keys,
         retention=last.retention,
     )
 

@@ -7,15 +7,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from typing import Final
 
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.names import MAX_RESULTS_PER_CLAIM
 from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes.usage import add
 
 Size = tuple[str, int]
 """A DeviceClass, and a number of its devices."""
+ALL: Final = 1 << 16
+"""The number in a request for all devices."""
 
 
 class LargePods:
@@ -51,7 +53,5 @@ class LargePods:
             for request in claim.requests if claim is not None else ():
                 for _, spec in request.alternatives()[:1]:
                     if not spec.admin:
-                        devices[spec.device_class] += (
-                            MAX_RESULTS_PER_CLAIM if spec.mode == "All" else spec.count
-                        )
+                        devices[spec.device_class] += ALL if spec.mode == "All" else spec.count
         return [size for size in devices.items() if size[1] > 1]

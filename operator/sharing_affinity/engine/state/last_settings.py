@@ -78,7 +78,8 @@ class LastSettings:
                 floor = self._floors.get(device[0], 0.0) + _TICK
                 if keys != before.keys or not keys:
                     floor = max(floor, before.retention)
-                retention = min(max(floor, before.retention) + 1, floor + _LEAD)
+                # A device on which a pod did not start may be broken, so it is the last choice for a while.
+                retention = min(max(floor, before.retention) + (1 if has_started else _LEAD), floor + _LEAD)
                 self._floors[device[0]] = floor
                 known.devices[device[2]] = LastSetting(round(retention, _DIGITS), keys)
 
@@ -90,13 +91,13 @@ class LastSettings:
         known = self.by_pool.setdefault(stored.pool, PoolSettings(stored.extractors_hash))
         if known.extractors_hash != stored.extractors_hash:
             return False
-        highest = max((one.retention for one in stored.clean.values()), default=0.0)
-        floor = self._floors[pool.driver] = max(self._floors.get(pool.driver, 0.0), highest - _LEAD)
-        ended = {
-            name: LastSetting(round(max(highest, floor + 1), _DIGITS), keys)
-            for name, keys in stored.locked.items()
-            if not self._ledger.occupancy((*pool.id, name)).holds
-        }
-        known.devices = {**stored.clean, **ended, **known.devices}
+        missing = {n: last for n, last in stored.devices.items() if n not in known.devices and last != UNUSED}
+        # The floor is not stored. One that is too high only favours the settings that come next.
+        lowest = min((last.retention for last in missing.values()), default=0.0)
+        self._floors[pool.driver] = max(self._floors.get(pool.driver, 0.0), lowest - 1)
+        for name, last in missing.items():
+            has_ended = name in stored.locked and not self._ledger.occupancy((*pool.id, name)).holds
+            # It has had a holder more, and is newer than those with as many.
+            known.devices[name] = LastSetting(last.retention + 2, last.keys) if has_ended else last
         self.pool_changed(pool.id)
         return True
