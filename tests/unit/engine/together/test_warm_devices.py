@@ -1,0 +1,14 @@
+"""A reserved device is no choice for a pod that it is warm for."""
+
+from harness import objects as o
+from harness.rollouts import Rolling, nodes
+
+
+def test_a_restarting_workload_keeps_its_device_from_a_pod_with_the_same_setting():
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    world.show(o.affinity_driver((), keepsSetting=True))
+    world.declare("Deployment", replicas=1)
+    held = world.replica("web-0", "a", node="n2", slots="4")
+    world.end("web-0")
+    assert world.start("other", "a", slots="4") not in (held, [])
+    assert world.replica("web-1", "a", slots="4") == held
