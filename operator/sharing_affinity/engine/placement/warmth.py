@@ -13,6 +13,7 @@ little, except on a whole node, and a node that is large enough for the larger p
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 from itertools import chain, islice
 from math import inf
 from typing import Final, NamedTuple, cast
@@ -27,7 +28,6 @@ from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.large_pods import ALL
-from sharing_affinity.engine.state.node_index import NodeIndex
 from sharing_affinity.pools import PoolId
 
 _WARM: Final = 0.1
@@ -72,13 +72,15 @@ class Warmth:
     """``ways`` are the alternatives that may get a clean device of such a driver."""
 
     def __init__(self, attempt: Attempt, ways: Ways) -> None:
-        self._attempt, self._state = attempt, attempt.state
+        self._attempt, self._state, self._ways = attempt, attempt.state, ways
         self._settings = {id(way): _settings(supply) for way, supply in ways}
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
         requests = attempt.pod_claims.alternatives
         self.size = sum(max(_devices(way) * (id(way) in self._settings) for way in own) for own in requests)
-        self._room = Room(attempt.state, self._drivers, self.size)
-        self._lists = [names for way in ways for names in self._candidates(*way)]
+
+    @cached_property
+    def _room(self) -> Room:
+        return Room(self._state, self._drivers, self.size)
 
     # --- the nodes to look at ---
 
@@ -91,12 +93,16 @@ class Warmth:
             )
             yield from islice(filter(fits, known), each)
 
-    def _candidates(self, way: Alternative, supply: Supply) -> Iterator[tuple[Iterator[str], Supply]]:
-        index = way.matches[0].where.clean_settings
-        for driver, keys in sorted(self._settings[id(way)]):
-            yield self._nodes_of(index.warm(driver, keys)), supply
-            if not self._room.scarce:
-                yield self._nodes_of(index.coldest(driver)), supply
+    @cached_property
+    def _lists(self) -> list[tuple[Iterator[str], Supply]]:
+        found = []
+        for way, supply in self._ways:
+            index = way.matches[0].where.clean_settings
+            for driver, keys in sorted(self._settings[id(way)]):
+                found.append((self._nodes_of(index.warm(driver, keys)), supply))
+                if not self._room.scarce:
+                    found.append((self._nodes_of(index.coldest(driver)), supply))
+        return found
 
     def _nodes_of(self, pools: Iterable[PoolId]) -> Iterator[str]:
         for pool in map(self._state.pools.__getitem__, pools):
@@ -115,10 +121,9 @@ class Warmth:
         cold: list[float] = []
         taken: set[tuple[PoolId, str]] = set()
         for way, supply in ways:
-            settings, where = self._settings.get(id(way), ()), way.matches and way.matches[0].where
-            if not settings or not where:
+            if (settings := self._settings.get(id(way))) is None:
                 continue
-            wanted, clean = self._clean(node, way, supply, where)
+            wanted, clean = self._clean(node, way, supply)
             ranked = sorted(
                 (
                     (False, -last.retention) if (pool[0], last.keys) in settings else (True, last.retention),
@@ -135,12 +140,14 @@ class Warmth:
         return self._cost(node, warm, cold)
 
     def _clean(
-        self, node: Node, way: Alternative, supply: Supply, where: NodeIndex
+        self, node: Node, way: Alternative, supply: Supply
     ) -> tuple[int, list[tuple[PoolId, str, LastSetting]]]:
         """How many clean devices a request needs on a node, and those that it may get."""
+        where = way.matches[0].where
         pools = (one.pool.id for one in self._state.pool_cache.node_pools(node))
         places = [(pool, where.places[pool]) for pool in pools if pool in where.places]
-        wanted, tolerations = supply.devices, way.spec.tolerations
+        wanted = sum(place.devices for _, place in places) if way.spec.mode == "All" else supply.devices
+        tolerations = way.spec.tolerations
         if node.meta.name in supply.packed:
             locks = cast("frozenset[tuple[str, KeyMap]]", supply.lock)
             wanted -= sum(place.locked.get(keys, 0) for _, place in places for _, keys in locks)
