@@ -55,6 +55,11 @@ class Rollout:
         return self.workload.kind
 
     @property
+    def numbers(self) -> Hashable:
+        """What remedies depend on, besides the pods."""
+        return self.workload, self.course, self.missing, self.unavailable
+
+    @property
     def nodes(self) -> set[str]:
         """The nodes on which a DaemonSet still needs a new pod."""
         return targets(self.waiters) | {pod.node_name for pod in self.old}

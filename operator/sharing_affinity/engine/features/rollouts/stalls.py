@@ -7,7 +7,7 @@ now and then.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Collection, Hashable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import cycle
@@ -43,11 +43,14 @@ class _Observed:
     advised: Advised = field(default_factory=Advised)
     proved: tuple[Hashable, float] = None, -inf
     """The numbers of the last proof, and until when it stands."""
+    counted: Collection[Hashable] = ()
+    """The `Verdict.counted` of the last proof, or of the one in progress."""
     judging: Steps[None] | None = None
 
     def doubt(self) -> None:
         """Have the workload judged again at its next look."""
         self.judged_at, self.proved, self.advised.until, self.judging = -inf, (None, -inf), -inf, None
+        self.counted = ()
 
     @property
     def is_renewal(self) -> bool:
@@ -132,7 +135,7 @@ class Stalls:
             for pod in waiters if observed.finding != before else ():
                 self._state.pending.put(pod)
             if observed.rolls and observed.finding != before:
-                self._tell_neighbours(workload)
+                self._tell_neighbours(workload, observed)
 
     def _observe(self, workload: Ref, now: float, look_at: float) -> None:
         rolls = self._objects.has_revisions(workload)
@@ -140,22 +143,26 @@ class Stalls:
         with suppress(NotReady):  # the controllers are read while the pods settle
             Courses(self._state, now, now).read_beside(workload)
 
-    def _tell_neighbours(self, workload: Ref) -> None:
-        """Renew the answers that may depend on a rollout: in its namespace, and for closed devices."""
-        state = self._state
+    def _tell_neighbours(self, workload: Ref, observed: _Observed) -> None:
+        """Renew the answers that may depend on a rollout: in its namespace, and for closed devices.
+
+        A judgement that counts the rollout as stopped already learns nothing from its verdict.
+        """
+        state, numbers = self._state, observed.finding and observed.proved[0]
         closing = state.reservations.by_waiter
         for key in [key for key in state.pending if key[0] == workload.namespace or key in closing]:
             if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
                 state.pending.put(pod)
-                if other in self._observed:
+                if other in self._observed and numbers not in self._observed[other].counted:
                     self._observed[other].doubt()
 
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
         since = max(observed.changed_at, observed.judged_at + SETTLE)
         try:
             verdict = Verdict(self._state, self._placer, workload, since, now, observed.advised)
-            numbers = verdict.own and (verdict.own.course, verdict.own.missing, verdict.own.unavailable)
+            numbers = verdict.own and verdict.own.numbers
             if numbers != observed.proved[0] or now >= observed.proved[1]:
+                observed.counted = verdict.counted
                 observed.finding = yield from verdict.find()
                 observed.proved = numbers, now + FOR_EACH_POD * verdict.played
             observed.judged_at = now

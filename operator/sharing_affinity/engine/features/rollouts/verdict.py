@@ -63,6 +63,8 @@ class Verdict:
         self._waiters = sorted(pods, key=lambda pod: pod.key)
         self.played = 0
         """How many pods the proof has let leave, as a measure of its cost."""
+        self.counted: set[Hashable] = set()
+        """The `Rollout.numbers` of the stopped rollouts for which it has begun to search remedies."""
 
     def find(self) -> Steps[Finding | None]:
         with suppress(Abort, NodeError):
@@ -100,7 +102,8 @@ class Verdict:
         if own.course in (Course.UNKNOWN, Course.ON_DELETE) and not (yield from self._fits_alone(own)):
             return None
         advised = self._advised
-        rollouts = tuple((one.workload, one.course, one.missing, one.unavailable) for one in (own, *standing))
+        rollouts = tuple(one.numbers for one in (own, *standing))
+        self.counted.update(rollouts)
         if rollouts != advised.rollouts or self._now >= advised.until:
             remedies = Remedies(self._state, self._placer, own, standing, self._now)
             advised.finding = _stopped(own, remedies.sharers, (yield from remedies.find()))
