@@ -37,6 +37,18 @@ def test_a_good_move(story):
     assert any(line.endswith("web-1: EVICTED from n1") for line in timeline(story.record))
 
 
+@pytest.mark.parametrize("verdict", ["", "the rollout cannot finish. "])
+@pytest.mark.parametrize("place", range(3))
+def test_the_timeline_leaves_out_the_nodes_of_other_histories(story, verdict, place):
+    own = "1 node(s): device is locked"
+    reasons = ["9 node(s) didn't match Pod's node affinity/selector", "2 node(s) were unschedulable"]
+    reasons.insert(place, own)
+    note = f"{verdict}0/12 nodes are available: {', '.join(reasons)}"
+    event = {"metadata": {"name": "e"}, "regarding": {"name": "web-1"}, "reason": "Failed", "note": note}
+    story.show("Event", event)
+    assert timeline(story.record)[-1].endswith(f"web-1: Event Failed: {verdict}{own}")
+
+
 def test_mixed_keys(story):
     story.create("db-2", "b")
     story.run("db-2", "n1")

@@ -19,9 +19,8 @@ from harness.real_controllers.record import (
     uid_of,
 )
 
-_OTHER_HISTORIES = re.compile(
-    r"0/\d+ nodes are available: |(, )?\d+ node.s. (didn't match Pod's node [a-z/]+|were unschedulable)"
-)
+_OTHER_NODES = r"\d+ node.s. (didn't match Pod's node [a-z/]+|were unschedulable)"
+_OTHER_HISTORIES = re.compile(rf"0/\d+ nodes are available: ({_OTHER_NODES}(, )?)*|, {_OTHER_NODES}")
 _ADVICE = re.compile(r"\. (Wait until|The holders do not|For details) .*")
 
 
@@ -45,7 +44,7 @@ def _events(record):
     last = {}
     for version, event, _ in record.changes("Event"):
         name, note = event["regarding"]["name"], _OTHER_HISTORIES.sub("", _ADVICE.sub("", event["note"]))
-        text = f"{name}: Event {event['reason']}: {note.strip(', ')}"
+        text = f"{name}: Event {event['reason']}: {note}"
         if last.get(name) != text:
             last[name] = text
             yield version, text
