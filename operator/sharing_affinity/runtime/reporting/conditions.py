@@ -4,8 +4,8 @@ The condition has status False while the operator cannot allocate the claims of 
 they are allocated. So most pods never have it.
 
 Only the last state of a pod is written. A pod that fails and is placed a moment later costs no write. If the
-reason keeps changing, it is written every ten seconds. All conditions share the small write budget of Events
-and views.
+reason keeps changing, it is written every ten seconds. A new verdict on a rollout does not wait for that. All
+conditions share the small write budget of Events and views.
 
 Conditions are written by server-side apply with their own field manager, so that other conditions stay as
 they are. A patch removes one: an empty apply would also remove the phase, if nobody else has written the
@@ -51,6 +51,7 @@ class _Pod:
     wanted: State | None = None
     due: float = 0.0
     since: str = ""
+    verdict: str = ""
 
 
 def find(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
@@ -113,8 +114,8 @@ class PodConditions:
         self._pods.pop(pod, None)
         self._open.pop(pod, None)
 
-    def failed(self, pod: PodKey, uid: str, reason: str, message: str) -> None:
-        """The pod's claims cannot be allocated now."""
+    def failed(self, pod: PodKey, uid: str, reason: str, message: str, verdict: str = "") -> None:
+        """The pod's claims cannot be allocated now. ``verdict`` is what the message says about a rollout."""
         if not self._enabled:
             return
         known = self._pods.get(pod)
@@ -127,6 +128,10 @@ class PodConditions:
             known.due = max(known.due, self._clock() + self._settle)
             self._open[pod] = None
             self._work.set()
+        if verdict != known.verdict and known.due <= (now := self._clock()) + self._repeat:
+            # A pod that loses its verdict is often placed a moment later.
+            known.due = min(known.due, now if verdict else now + self._settle)
+        known.verdict = verdict
 
     def clear(self, pod: PodKey) -> None:
         """The pod's claims are allocated."""

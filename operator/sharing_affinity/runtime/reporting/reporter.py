@@ -218,9 +218,10 @@ class Reporting:
         message = decision.message
         if isinstance(decision, Unplaced) and decision.diagnosis.nodes:
             message += DETAILS
+        verdict = decision.stall.sentence if isinstance(decision, Unplaced) and decision.stall else ""
         for pod, uid in decided.pods.items():
             if message:
-                self.tell_pod(pod, uid, decision.reason, message, claim, decided.claim_uid)
+                self.tell_pod(pod, uid, decision.reason, message, claim, decided.claim_uid, verdict=verdict)
             elif decision.reason is Reason.NOT_OURS:
                 self._conditions.clear(pod)
 
@@ -242,11 +243,13 @@ class Reporting:
         claim: str = "",
         claim_uid: str = "",
         decision: str = "",
+        *,
+        verdict: str = "",
     ) -> None:
         """Report why a pod is pending: in its condition, in the log, and in an Event on the pod and on the
         claim to change. Log and Event have the id of the decision. Repetitions are only counted."""
         decision = decision or self._new_id()
-        self._conditions.failed(pod, uid, reason, message)
+        self._conditions.failed(pod, uid, reason, message, verdict)
         told = self._recorder.emit(About("Pod", *pod, uid), reason, message, decision=decision)
         if claim_uid:
             about = About(CLAIMS.kind, pod[0], claim, claim_uid)

@@ -27,7 +27,7 @@ class Server:
         return {}
 
 
-def conditions_for(server: Server, leading: Callable[[], bool]) -> PodConditions:
+def conditions_for(server: Server, leading: Callable[[], bool], repeat: float = 0.0) -> PodConditions:
     return PodConditions(
         cast(Any, server),
         pacer=Pacer(1000, 1000, clock=now),
@@ -35,7 +35,7 @@ def conditions_for(server: Server, leading: Callable[[], bool]) -> PodConditions
         wall=lambda: datetime.datetime.now(datetime.UTC),
         leading=leading,
         settle=0.0,
-        repeat=0.0,
+        repeat=repeat,
     )
 
 
@@ -57,6 +57,17 @@ async def test_an_earlier_leader_leaves_no_condition_on_a_running_pod() -> None:
     assert server.asked == ["PATCH /api/v1/namespaces/default/pods/later/status"]
 
 
+async def test_only_a_change_of_the_verdict_is_written_before_the_pause_is_over() -> None:
+    server, written = Server(), []
+    conditions = conditions_for(server, lambda: True, repeat=10.0)
+    async with in_background(conditions.run()):
+        for nodes, verdict in enumerate(["", "", "stops", "stops", "stops for good", "", ""]):
+            conditions.failed(POD, "uid", "FailedAffinityAllocation", f"{verdict} 0/{nodes} nodes", verdict)
+            await asyncio.sleep(1)
+            written.append(len(server.asked))
+    assert written == [1, 1, 2, 2, 3, 4, 4]
+
+
 async def test_without_permission_a_condition_is_not_written_again_soon() -> None:
     class Forbidding(Server):
         async def request(self, method: str, path: str, **_: Any) -> Any:
@@ -67,7 +78,9 @@ async def test_without_permission_a_condition_is_not_written_again_soon() -> Non
     conditions = conditions_for(server, lambda: True)
     async with in_background(conditions.run()):
         conditions.failed(POD, "uid", "FailedAffinityAllocation", "0/1 nodes are available")
-        await asyncio.sleep(FORBIDDEN_PAUSE - 1)
+        await asyncio.sleep(1)
+        conditions.failed(POD, "uid", "FailedAffinityAllocation", "it cannot finish", "it cannot finish")
+        await asyncio.sleep(FORBIDDEN_PAUSE - 2)
         assert len(server.asked) == 1
         await asyncio.sleep(2)
         assert len(server.asked) == 2
