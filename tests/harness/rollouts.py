@@ -6,6 +6,7 @@ from harness.preempting import Preempting
 from harness.rollout_dumps import rolling
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine.features.rollouts.stalls import Stalls
 
 BY_DEVICE = {DELETE_BY_DEVICE_ANNOTATION: "true"}
 
@@ -84,6 +85,25 @@ class WithWorkloads:
 class Rolling(WithWorkloads, Preempting):
     def __init__(self, *raws, mode="off", **options):
         super().__init__(mode, *(raws or nodes("n1")), scoring=True, **options)
+
+
+def release(names, node_names=("n1",), each=2, slots="16", **new):
+    """Each Deployment has pods on each node, and a waiting pod with the subnet b, or that in ``new``."""
+    world = Rolling(*nodes(*node_names, slots=slots))
+    for name in names:
+        world.declare("Deployment", name, replicas=each * len(node_names), strategy=rolling(1, 0))
+        for number, node in enumerate(node_names * each):
+            assert world.replica(f"{name}-{number}", "a", node=node)
+    for name in names:
+        assert not world.replica(f"{name}-new", new.get(name, "b"))
+    return world
+
+
+def unjudged(monkeypatch, names):
+    """A `release` whose workloads have all been refused, and none has been judged."""
+    with monkeypatch.context() as patch:
+        patch.setattr(Stalls, "review", lambda *_: None)
+        return release(names)
 
 
 def full(count=1, *, each=4, mode="off", **spec):

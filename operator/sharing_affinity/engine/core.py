@@ -255,6 +255,14 @@ class Engine:
         for feature in self._state.features:
             feature.spare_time(now, more)
 
+    def judge_rollouts(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
+        """Do only the part of :meth:`plan` that refused pods wait for, until ``more()`` is false."""
+        self._rollouts.stalls.review(now, more, only_owed=True)
+
+    def judge_rollouts_at(self) -> float:
+        """When :meth:`judge_rollouts` is due. It is never due while hundreds of pods wait for their turn."""
+        return self._rollouts.stalls.owed_at()
+
     def _preempts(self) -> bool:
         return self._preemption in self._state.features
 

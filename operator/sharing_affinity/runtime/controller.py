@@ -9,7 +9,8 @@ The engine runs in a thread of its own, and only this thread uses it. Each turn 
    and views.
 
 Reports and planners come after the decisions of a turn, and only in their share of the time
-(:mod:`spare_time`). Their tasks use `Controller.ask_later`.
+(:mod:`spare_time`). Their tasks use `Controller.ask_later`. Verdicts on rollouts have a share of their own
+(:mod:`plan_turns`).
 
 The loop never waits for the API server. Loop and engine exchange values only.
 
@@ -106,7 +107,7 @@ class _Orders:
     decide: bool
     report: bool
     shown: Wanted | None
-    between_releases: float
+    burst: bool
 
 
 @dataclass(slots=True)
@@ -366,7 +367,7 @@ class Controller:
             decide=may_decide,
             report=report,
             shown=self.reporting.due(busy=busy) if may_decide and report else None,
-            between_releases=BURST_RELEASES if self.writes.in_progress >= BURST else RELEASES,
+            burst=self.writes.in_progress >= BURST,
         )
 
     def _may_decide(self) -> bool:
@@ -428,10 +429,11 @@ class Controller:
             result.decided = engine.work(
                 now, self._new_uuid, _Stopwatch(self._clock, until, result.durations)
             )
-            if now >= self._releases.due(RELEASES_SHARE, orders.between_releases):
+            if now >= self._releases.due(RELEASES_SHARE, BURST_RELEASES if orders.burst else RELEASES):
                 result.releases = self._releases.spend(now, engine.releases)
             if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
+            result.next_at = self._plan_turns.judge(engine, now, busy=orders.burst or bool(result.remaining))
         if orders.report:
             self._report(result, orders.shown, now if decides else None)
         if decides:
@@ -450,7 +452,8 @@ class Controller:
         result.wants_templates = bool(engine.workloads.objects.template_users)
         result.changes, result.notices = engine.settle(), engine.notices()
         result.withdrawn = engine.withdrawn()
-        result.next_at = min(engine.next_at(), self._plan_turns.next_at if orders.report else float("inf"))
+        plans_at = self._plan_turns.next_at if orders.report else float("inf")
+        result.next_at = min(result.next_at, engine.next_at(), plans_at)
         if engine.expects_follow_ups():
             result.next_at = min(result.next_at, self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS))
         return result

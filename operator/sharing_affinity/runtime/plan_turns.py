@@ -1,4 +1,8 @@
-"""Gives the preemption of locks its part of the spare time (:mod:`spare_time`)."""
+"""Gives plans their part of the spare time (:mod:`spare_time`), and verdicts on rollouts time of their own.
+
+A verdict is part of the answer to a refused pod. In spare time it could take minutes, because an operator
+that is short of CPU is nearly always behind.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,9 @@ REVIEWS_SHARE: Final = 0.1
 """Seconds between two reviews of the plans, and their maximum share of the time."""
 BEHIND_SHARE: Final = 0.03
 """The share of each while pods wait for their decision."""
+VERDICTS_SHARE: Final = 0.25
+BESIDE_RETRIES_SHARE: Final = 0.5
+"""The share of the verdicts that are owed: beside new pods, and beside pods that were refused before."""
 
 log = structlog.get_logger("preemption")
 
@@ -32,6 +39,7 @@ class PlanTurns:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._planning, self._reviews = Budget(clock), Budget(clock)
+        self._verdicts = Budget(clock)
         self._errors: list[Exception] = []
         self._is_cut_short = False
         """Whether the last turn of planning has used up its slice."""
@@ -56,6 +64,22 @@ class PlanTurns:
         if self._is_cut_short:
             self.next_at = min(self.next_at, self._planning.due(planning_share))
         return review
+
+    def judge(self, engine: Engine, now: float, *, busy: bool) -> float:
+        """Give a slice to the verdicts that are owed, if that is due. Returns when the next one is.
+
+        ``busy``: many writes or some evaluations are in progress.
+        """
+        if (owed_at := engine.judge_rollouts_at()) > now:
+            return owed_at
+        share = VERDICTS_SHARE if busy else 1.0
+        if not busy and engine.next_at() <= now:
+            share = VERDICTS_SHARE if engine.undecided() else BESIDE_RETRIES_SHARE
+        if now >= self._verdicts.due(share):
+            until = self._clock() + SLICE
+            judge = partial(engine.judge_rollouts, more=lambda: self._clock() < until)
+            self._verdicts.spend(now, partial(self._contained, judge))
+        return max(engine.judge_rollouts_at(), self._verdicts.due(share))
 
     def _contained(self, work: Callable[[float], T], now: float) -> T | None:
         """Allocation must not depend on plans. The engine drops the pod or plan that has raised an error."""

@@ -257,6 +257,11 @@ class PendingPods:
             return self._held()
         return min(heap[0][0] if heap else float("inf") for heap in (self._woken, self._timers))
 
+    @property
+    def in_line(self) -> int:
+        """Roughly how many turns are due."""
+        return len(self._new) + len(self._ready)
+
     def _held(self) -> float:
         """Until when no pod has a turn."""
         if self._evaluating is None:

@@ -1,28 +1,12 @@
 """Several workloads of a namespace change their setting together."""
 
-from itertools import chain, repeat
-
 import pytest
 from harness import objects as o
 from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, annotate, down, nodes, recreate, remedies, unavailable
+from harness.rollouts import Rolling, annotate, down, nodes, recreate, release, remedies, unavailable
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine.features.rollouts.remedies import Remedies
-from sharing_affinity.engine.features.rollouts.stalls import Stalls
 from sharing_affinity.engine.workloads.objects import Answers
-
-
-def release(names, node_names=("n1",), each=2, slots="16", **new):
-    """Each Deployment has pods on each node, and a waiting pod with the subnet b, or that in ``new``."""
-    world = Rolling(*nodes(*node_names, slots=slots))
-    for name in names:
-        world.declare("Deployment", name, replicas=each * len(node_names), strategy=rolling(1, 0))
-        for number, node in enumerate(node_names * each):
-            assert world.replica(f"{name}-{number}", "a", node=node)
-    for name in names:
-        assert not world.replica(f"{name}-new", new.get(name, "b"))
-    return world
 
 
 def test_equal_values_need_one_device_and_the_message_names_the_others():
@@ -38,23 +22,6 @@ def test_equal_values_need_one_device_and_the_message_names_the_others():
         in world.answers["web-new"].message
     )
     assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
-
-
-@pytest.mark.parametrize("size", [2, 3, 5])
-@pytest.mark.parametrize("steps", [1, 1000], ids=["side by side", "one after the other"])
-def test_the_remedies_of_each_sharer_are_searched_once(monkeypatch, size, steps):
-    names, searches, find = [f"app{number}" for number in range(size)], [], Remedies.find
-    with monkeypatch.context() as patch:
-        patch.setattr(Stalls, "review", lambda *_: None)
-        world = release(names)
-    monkeypatch.setattr(Remedies, "find", lambda self: searches.append(self) or find(self))
-    for _ in range(1000):
-        world.now += 0.01
-        world.engine.plan(world.now, chain([True] * steps, repeat(False)).__next__)
-        world.engine.work(world.now, world.new_uuid)
-    assert len(searches) == size
-    world.engine.renew()
-    assert all(remedies(world, f"{name}-new")[0] == "add 1 clean device(s)" for name in names)
 
 
 def test_a_sharer_is_judged_again_if_the_numbers_of_another_have_changed():

@@ -32,7 +32,7 @@ class Rollouts(Feature):
             self.restarts.sweep(now)  # a standby has no spare time
         self.restarts.follow(before, pod, now)
         self.costs.follow(before, pod)
-        self.stalls.follow(before, pod)
+        self.stalls.follow(before, pod, now)
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
         self.restarts.releasing(claim, now)

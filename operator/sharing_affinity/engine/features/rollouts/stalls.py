@@ -3,6 +3,9 @@
 A refused pod puts its workload under observation if that has several revisions, or if another one of its
 namespace does. It is judged apart from decisions, once its pods have stayed the same for a moment, and again
 now and then.
+
+A judgement is *owed* while the pods lack an answer that they are soon to have, or have one that is in doubt.
+The runtime gives these judgements time of their own. All others are left to spare time.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.rollouts.course import Courses, waits
 from sharing_affinity.engine.features.rollouts.verdict import FOR_EACH_POD, Advised, Verdict
@@ -29,6 +32,8 @@ SETTLE: Final = 2.0
 """Seconds between two looks at the pods of a workload."""
 AGAIN: Final = 20.0
 """Seconds until a workload is judged again although its pods are the same. Its strategy may have changed."""
+CROWD: Final = 200
+"""While more pods than this wait for their turn, no judgement is owed."""
 
 
 @dataclass(slots=True)
@@ -38,6 +43,8 @@ class _Observed:
     look_at: float
     rolls: bool
     is_outdated: bool = False
+    has_waited: bool = False
+    """Whether a pod of its namespace has gone since the last proof. The rollout may have waited for that."""
     judged_at: float = -inf
     finding: Finding | None = None
     advised: Advised = field(default_factory=Advised)
@@ -59,10 +66,26 @@ class _Observed:
         return has_answer and self.judged_at > -inf and not self.is_outdated
 
     @property
-    def pause(self) -> float:
+    def is_early(self) -> bool:
         """Just after a change, a judgement may have counted on room that did not come."""
-        is_early = self.finding is None and self.judged_at < self.changed_at + AGAIN
-        return 2 * SETTLE if is_early else AGAIN
+        return self.finding is None and self.judged_at < self.changed_at + AGAIN
+
+    @property
+    def counts_on_others(self) -> bool:
+        """Whether its answer may rest on something that is under way."""
+        return self.rolls if self.finding is None else self.finding.cause is Cause.OTHER_ROLLOUT
+
+    @property
+    def is_owed(self) -> bool:
+        return self.judged_at == -inf or self.is_outdated or self.has_waited or (self.rolls and self.is_early)
+
+    @property
+    def pause(self) -> float:
+        return 2 * SETTLE if self.is_early or self.has_waited else AGAIN
+
+    @property
+    def due_at(self) -> float:
+        return -inf if self.judging else self.look_at
 
 
 class Stalls:
@@ -71,6 +94,13 @@ class Stalls:
         self._observed: dict[Ref, _Observed] = {}
         self._fair_turns = cycle((False, False, False, True))
         """Renewals wait for all other judgements, except in every fourth review."""
+        self._owed_at = inf
+        self._left: set[str] = set()
+        """The namespaces with rollouts in which a pod has gone since the last review."""
+
+    def owed_at(self) -> float:
+        """When to review the judgements that are owed. It may be earlier than necessary."""
+        return self._owed_at if self._owed_at == inf or self._state.pending.in_line <= CROWD else inf
 
     @property
     def busy(self) -> bool:
@@ -87,13 +117,21 @@ class Stalls:
             for other, observed in self._observed.items():
                 if other.namespace == workload.namespace:  # its remedies may not count this pod yet
                     observed.doubt()
+                    self._owe(observed.look_at)
             self._observe(workload, now, now + SETTLE)
 
-    def follow(self, before: Pod | None, pod: Pod | None) -> None:
+    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         """Withhold a finding from the moment at which a pod of its workload begins to end."""
-        ends = self._observed and before and not before.meta.deleting and (pod is None or pod.meta.deleting)
-        if before and ends and (workload := service_of(before)) in self._observed:
+        if not self._observed or before is None:
+            return
+        ends = not before.meta.deleting and (pod is None or pod.meta.deleting)
+        if ends and (workload := service_of(before)) in self._observed:
             self._observed[workload].is_outdated = True
+            self._owe(self._observed[workload].look_at)
+        has_gone = (pod is None or pod.finished) and before.node_name and not before.finished
+        if has_gone and before.meta.namespace in self._objects.rolling:
+            self._left.add(before.meta.namespace)
+            self._owe(now + SETTLE)
 
     def known(self, pod: Pod) -> Finding | None:
         """The result of the last judgement."""
@@ -110,10 +148,20 @@ class Stalls:
             return None
         return at_once(Verdict(self._state, self._placer, workload, -inf, now, Advised()).find())
 
-    def review(self, now: float, more: Callable[[], bool]) -> None:
+    def review(self, now: float, more: Callable[[], bool], *, only_owed: bool = False) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
-        due = (entry for entry in self._observed.items() if entry[1].look_at <= now or entry[1].judging)
-        is_fair = next(self._fair_turns)
+        for workload, observed in self._observed.items() if self._left else ():
+            observed.has_waited |= workload.namespace in self._left and observed.counts_on_others
+        self._left.clear()
+        self._look_at_due(now, more, only_owed)
+        self._owed_at = min((one.due_at for one in self._observed.values() if one.is_owed), default=inf)
+
+    def _owe(self, at: float) -> None:
+        self._owed_at = min(self._owed_at, at)
+
+    def _look_at_due(self, now: float, more: Callable[[], bool], only_owed: bool) -> None:
+        due = (e for e in self._observed.items() if e[1].due_at <= now and (e[1].is_owed or not only_owed))
+        is_fair = only_owed or next(self._fair_turns)
         for workload, observed in sorted(due, key=lambda e: (e[1].is_renewal and not is_fair, e[1].look_at)):
             if not more():
                 return
@@ -140,6 +188,7 @@ class Stalls:
     def _observe(self, workload: Ref, now: float, look_at: float) -> None:
         rolls = self._objects.has_revisions(workload)
         self._observed[workload] = _Observed(self._pods_of(workload), now, look_at, rolls)
+        self._owe(look_at)
         with suppress(NotReady):  # the controllers are read while the pods settle
             Courses(self._state, now, now).read_beside(workload)
 
@@ -148,25 +197,28 @@ class Stalls:
 
         A judgement that counts the rollout as stopped already learns nothing from its verdict.
         """
-        state, numbers = self._state, observed.finding and observed.proved[0]
+        state, numbers = self._state, observed.proved[0]
+        stopped = numbers if observed.finding and numbers in observed.counted else None
         closing = state.reservations.by_waiter
         for key in [key for key in state.pending if key[0] == workload.namespace or key in closing]:
             if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
                 state.pending.put(pod)
-                if other in self._observed and numbers not in self._observed[other].counted:
+                if other in self._observed and stopped not in self._observed[other].counted:
                     self._observed[other].doubt()
 
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
         since = max(observed.changed_at, observed.judged_at + SETTLE)
+        has_waited = observed.has_waited
         try:
             verdict = Verdict(self._state, self._placer, workload, since, now, observed.advised)
             numbers = verdict.own and verdict.own.numbers
             if numbers != observed.proved[0] or now >= observed.proved[1]:
-                observed.counted = verdict.counted
+                observed.counted, observed.has_waited = verdict.counted, False
                 observed.finding = yield from verdict.find()
                 observed.proved = numbers, now + FOR_EACH_POD * verdict.played
             observed.judged_at = now
         except NotReady:
+            observed.has_waited |= has_waited
             observed.look_at = now + SETTLE / 4
 
     def _pods_of(self, workload: Ref) -> Hashable:
