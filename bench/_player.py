@@ -90,18 +90,39 @@ def echoes(placed: Placed, latest: dict[str, Json]) -> Iterator[tuple[str, Json]
     )
 
 
-def main(folder: Path) -> None:
-    gc.disable()  # a collection would fall into any step
-    player, nodes = Player(folder), []
-    for name, steps in json.loads((folder / "script.json").read_text()).items():
+def endings(latest: dict[str, Json]) -> Iterator[tuple[str, Json]]:
+    """Let the bound pods start and end, and then delete their claims."""
+    for raw in latest.values():
+        if raw["kind"] == "Pod":
+            raw = raw | {"status": raw["status"] | {"phase": "Running", "startTime": format_time(NOW)}}
+            yield from (("MODIFIED", raw), ("DELETED", raw))
+    yield from (("DELETED", raw) for raw in latest.values() if raw["kind"] == "ResourceClaim")
+
+
+def play(player: Player, script: Json) -> Json:
+    """Play all steps, and say what became of the counted pods."""
+    counted: list[Placed] = []
+    bound: dict[str, Json] = {}
+    for name, steps in script.items():
         figure = "" if name == "warm" else name
         for events in steps:
             if placements := player.play(events, figure):
                 latest = {raw["metadata"]["name"]: raw for _, raw in events}
-                player.play([event for placed in placements for event in echoes(placed, latest)], figure)
-            nodes += [placed.node for placed in placements if figure]
+                echoed = [event for placed in placements for event in echoes(placed, latest)]
+                player.play(echoed, figure)
+                if figure:
+                    counted += placements
+                    bound |= {raw["metadata"]["name"]: raw for _, raw in echoed}
+    player.play(list(endings(bound)), "its start and end")
+    starts = {kind: sum(getattr(placed, kind, 0) for placed in counted) for kind in ("warm", "cold")}
+    return {"dumps": player.dumps, "nodes": [placed.node for placed in counted], **starts}
+
+
+def main(folder: Path) -> None:
+    gc.disable()  # a collection would fall into any step
+    played = play(Player(folder), json.loads((folder / "script.json").read_text()))
     assert "sharing_affinity.deprecated.engine" not in sys.modules, "the engine is patched"
-    print(json.dumps({"dumps": player.dumps, "nodes": nodes}))
+    print(json.dumps(played))
 
 
 if __name__ == "__main__":

@@ -1,14 +1,16 @@
 """Instructions for a pod with a claim, and for an event of another pod, counted by callgrind.
 
     python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--single] [--replicas 10]
-                                 [--priorities] [--python PYTHON] [--keep FOLDER]
+                                 [--priorities] [--keeps-setting] [--whole] [--nodes 100]
+                                 [--other-nodes NODES] [--python PYTHON] [--keep FOLDER]
 
 The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
 the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
 
 There are 100 nodes, and 20 of them have 8 shared NICs. A pod with a claim has seven events and one decision.
 Any other pod has eight events, from its creation to its deletion. All pods have real size, and belong to
-six workloads of each sort that the operator has not seen before.
+six workloads of each sort that the operator has not seen before. Last, the pods with claims start and end:
+these three events are counted apart.
 
 Targets, with `--other` at version 0.2.0: 0.7 for a pod, and 0.4 for an event. Exit code 1 when one is missed.
 
@@ -16,6 +18,12 @@ With `--priorities`, the cluster has a PriorityClass. So each claim gets a guard
 
 With `--bounds`, the driver has accepted values and this lock limit. It is compared with the same events
 without bounds, in this checkout or the other. The target is 1.1, also for the decisions alone.
+
+With `--keeps-setting`, a pod has used each NIC before. Three workloads need a setting that NICs still have,
+and three need a new one. It is compared with the same events without `keepsSetting`, in this checkout or the
+other. The target is 1.1 for a pod. With `--whole`, a pod takes a whole NIC, so no pod joins a lock.
+
+With `--other-nodes`, only the number of nodes differs between the sides. The target is 1.2 for a decision.
 """
 
 from __future__ import annotations
@@ -35,15 +43,17 @@ from typing import Any, NamedTuple
 from harness import objects, real_pods
 from harness.lagging import priority_class
 
-from bench.engine import VALUES, claim, device_slice, node_name
+from bench.engine import DEVICES, SLOTS, VALUES, claim, device_slice, node_name
 from bench.operator import checkout
 
 Json = dict[str, Any]
 ROOT = Path(__file__).parents[1]
 NODES, WORKLOADS = 100, 6
 TARGETS = {"pod with a claim": 0.7, "event of another pod": 0.4}
-DECISION = "its decision"
+DECISION, END = "its decision", "its start and end"
 WITH_BOUNDS = dict.fromkeys((*TARGETS, DECISION), 1.1)
+WITH_LAST_SETTINGS = {"pod with a claim": 1.1}
+WITH_OTHER_NODES = {DECISION: 1.2}
 MARKS = """#include <valgrind/callgrind.h>
 void begin(void) { CALLGRIND_START_INSTRUMENTATION; CALLGRIND_ZERO_STATS; }
 void end(void) { CALLGRIND_DUMP_STATS; }
@@ -51,10 +61,26 @@ void end(void) { CALLGRIND_DUMP_STATS; }
 """Python starts without instrumentation, which is many times faster, and calls these around each step."""
 
 
+class Setup(NamedTuple):
+    """The options of one side."""
+
+    nodes: int = NODES
+    replicas: int = 10
+    limit: int | None = None
+    single: bool = False
+    priorities: bool = False
+    whole: bool = False
+    used_before: bool = False
+    """Whether a pod has used each NIC before the counted pods come."""
+    keeps_setting: bool = False
+
+
 class Count(NamedTuple):
     instructions: dict[str, float]
     nodes: list[str]
     """The nodes that the pods got."""
+    warm: int
+    cold: int
 
 
 def main(argv: Sequence[str]) -> int:
@@ -64,10 +90,17 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--bounds", type=int, metavar="LIMIT", help="compare with and without bounds")
     parser.add_argument("--priorities", action="store_true", help="give the cluster a PriorityClass")
     parser.add_argument("--single", action="store_true", help="use pods that do not spread")
+    parser.add_argument("--keeps-setting", action="store_true", help="compare with and without keepsSetting")
+    parser.add_argument("--whole", action="store_true", help="let each pod take a whole NIC")
+    parser.add_argument("--nodes", type=int, default=NODES, help="every fifth has NICs (default: 100)")
+    parser.add_argument("--other-nodes", type=int, metavar="NODES", help="compare with this many nodes")
     parser.add_argument("--replicas", type=int, default=10, choices=range(1, 101), metavar="1..100")
     parser.add_argument("--python", default=sys.executable, help="run both checkouts with this Python")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the files for callgrind_annotate")
     args = parser.parse_args(argv)
+    if any(nodes is not None and nodes < NODES for nodes in (args.nodes, args.other_nodes)):
+        parser.error(f"give at least {NODES} nodes")
+    this, that, targets = sides(args)
     if missing := [program for program in ("valgrind", "cc") if not shutil.which(program)]:
         remedy = "On Debian and Ubuntu, run: apt-get install valgrind gcc libc6-dev"
         print(f"cannot count instructions: {' and '.join(missing)} not found. {remedy}", file=sys.stderr)
@@ -77,56 +110,90 @@ def main(argv: Sequence[str]) -> int:
         try:
             compiler = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", str(folder / "marks.so")]
             subprocess.run(compiler, input=MARKS, text=True, check=True)
-            ours = count(ROOT, "this", folder, args, args.bounds)
-            other = args.other or (ROOT if args.bounds is not None else None)
-            theirs = count(other, "other", folder, args, None) if other else None
+            ours = count(ROOT, "this", folder, args.python, this)
+            other = args.other or (ROOT if this != that else None)
+            theirs = count(other, "other", folder, args.python, that) if other else None
         except subprocess.CalledProcessError as error:
             print(f"cannot count instructions: {error.cmd[0]} failed, see above", file=sys.stderr)
             return 2
         if args.keep:
             shutil.copytree(folder, args.keep, dirs_exist_ok=True)
-    return report(ours, theirs, TARGETS if args.bounds is None else WITH_BOUNDS)
+    return report(ours, theirs, targets)
 
 
-def script(replicas: int, limit: int | None, single: bool, priorities: bool) -> Json:
+def sides(args: argparse.Namespace) -> tuple[Setup, Setup, dict[str, float]]:
+    """Return the options of this side and of the other, and the targets for their ratios."""
+    keeps = args.keeps_setting
+    this = Setup(
+        args.nodes, args.replicas, args.bounds, args.single, args.priorities, args.whole, keeps, keeps
+    )
+    if args.other_nodes:
+        return this, this._replace(nodes=args.other_nodes), WITH_OTHER_NODES
+    targets = WITH_BOUNDS if args.bounds is not None else WITH_LAST_SETTINGS if keeps else TARGETS
+    return this, this._replace(limit=None, keeps_setting=False), targets
+
+
+def script(setup: Setup) -> Json:
     """List the events. The first steps are not counted: they compile CEL, and warm up the interpreter."""
     counted = range(1, 1 + WORKLOADS)
     return {
         "warm": [
-            [*cluster(limit), *[("ADDED", priority_class())] * priorities],
-            arrivals(0, 10, single),
+            [*cluster(setup), *[("ADDED", priority_class())] * setup.priorities],
+            *(earlier_pods(setup.nodes) if setup.used_before else ()),
+            arrivals(0, setup._replace(replicas=10)),
             lives(100, 10),
         ],
-        "pod with a claim": [arrivals(workload, replicas, single) for workload in counted],
-        "event of another pod": [lives(100 + workload, replicas) for workload in counted],
+        "pod with a claim": [arrivals(workload, setup) for workload in counted],
+        "event of another pod": [lives(100 + workload, setup.replicas) for workload in counted],
     }
 
 
-def cluster(limit: int | None) -> Iterator[tuple[str, Json]]:
-    if limit is not None:
+def cluster(setup: Setup) -> Iterator[tuple[str, Json]]:
+    if (limit := setup.limit) is not None:
         yield (
             "ADDED",
             objects.affinity_driver([], lockLimits={"default": limit}, acceptedValues={"subnet": VALUES}),
         )
     yield "ADDED", objects.device_class()
-    for index, name in enumerate(map(node_name, range(NODES))):
+    for index, name in enumerate(map(node_name, range(setup.nodes))):
         yield "ADDED", objects.node(name, allocatable={"cpu": "64", "memory": "256Gi", "pods": "250"})
         if index % 5 == 0:
-            yield "ADDED", objects.metadata_slice(pool=name)
+            metadata = objects.metadata_slice(pool=name)
+            if setup.keeps_setting:
+                metadata["spec"]["keepsSetting"] = True
+            yield "ADDED", metadata
             yield "ADDED", device_slice(name)
 
 
-def arrivals(workload: int, replicas: int, single: bool) -> list[tuple[str, Json]]:
+def earlier_pods(nodes: int) -> list[list[tuple[str, Json]]]:
+    """List two steps: a pod runs on each NIC, and then all end. Of the counted workloads, 1, 3 and 5 find
+    their setting on a fifth of the NICs each. Workload 0, which is not counted, finds it on one NIC."""
+    left = [VALUES[number] for number in (1, 3, 5, 7, 7)]
+    made = []
+    for number in range(len(range(0, nodes, 5)) * DEVICES):
+        name, node = f"earlier-{number}", node_name(number // DEVICES * 5)
+        raw = claim(name, left[number % len(left)] if number else VALUES[0])
+        raw = objects.allocated(raw, f"eth{number % DEVICES}", pool=node)
+        pod = objects.pod(name, nodeName=node, status={"phase": "Running", "startTime": objects.EPOCH})
+        raw["status"]["reservedFor"] = [{"resource": "pods", "name": name, "uid": pod["metadata"]["uid"]}]
+        made += [pod, raw]
+    return [[(change, raw) for raw in made] for change in ("ADDED", "DELETED")]
+
+
+def arrivals(workload: int, setup: Setup) -> list[tuple[str, Json]]:
     """List the events of new pods with claims, until kube-scheduler has refused them."""
     events = []
-    for index in range(replicas):
+    for index in range(setup.replicas):
         pod = real_pods.created(workload, index, claim=True)
-        if single:
+        if setup.single:
             del pod["metadata"]["ownerReferences"]
             pod["spec"].pop("affinity", None)
         name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         owner = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
-        raw = claim(f"{name}-nic", VALUES[workload % 3])
+        raw = claim(f"{name}-nic", VALUES[workload if setup.used_before else workload % 3])
+        if setup.whole:
+            request = raw["spec"]["devices"]["requests"][0]
+            request["exactly"]["capacity"] = {"requests": {objects.SLOTS: str(SLOTS)}}
         raw["metadata"] |= {
             "annotations": {"resource.kubernetes.io/pod-claim-name": "nic"},
             "ownerReferences": [owner],
@@ -140,13 +207,11 @@ def lives(workload: int, replicas: int) -> list[tuple[str, Json]]:
     return [event for index, node in enumerate(nodes) for event in real_pods.life(workload, index, node)]
 
 
-def count(code: Path, name: str, folder: Path, args: argparse.Namespace, limit: int | None) -> Count:
+def count(code: Path, name: str, folder: Path, python: str, setup: Setup) -> Count:
     """Play the script with the code of one checkout."""
-    (folder / "script.json").write_text(
-        json.dumps(script(args.replicas, limit, args.single, args.priorities))
-    )
+    (folder / "script.json").write_text(json.dumps(script(setup)))
     tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
-    player = [args.python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
+    player = [python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
     done = subprocess.run(
         [*tool, f"--callgrind-out-file={folder / name}", *player],
         env={**os.environ, "PYTHONPATH": str(code / "operator"), "PYTHONHASHSEED": "0"},
@@ -154,15 +219,18 @@ def count(code: Path, name: str, folder: Path, args: argparse.Namespace, limit: 
         check=True,
     )
     played = json.loads(done.stdout.splitlines()[-1])
-    totals = dict.fromkeys((*TARGETS, DECISION), 0)
+    totals = dict.fromkeys((*TARGETS, DECISION, END), 0)
     for number, what in enumerate(played["dumps"], 1):
         totals[what] += int(re.findall(r"^totals: (\d+)", (folder / f"{name}.{number}").read_text(), re.M)[0])
-    pods = WORKLOADS * args.replicas
+    pods = WORKLOADS * setup.replicas
     if len(played["nodes"]) != pods:
         raise SystemExit(f"{code} placed {len(played['nodes'])} of {pods} pods")
+    if setup.keeps_setting and not (played["warm"] and played["cold"]):
+        raise SystemExit(f"{code} made {played['warm']} warm and {played['cold']} cold starts; expected both")
     totals["pod with a claim"] += totals[DECISION]
-    units = {"pod with a claim": pods, DECISION: pods, "event of another pod": 8 * pods}
-    return Count({what: totals[what] / unit for what, unit in units.items()}, played["nodes"])
+    units = {"pod with a claim": pods, DECISION: pods, END: pods, "event of another pod": 8 * pods}
+    means = {what: totals[what] / unit for what, unit in units.items()}
+    return Count(means, played["nodes"], played["warm"], played["cold"])
 
 
 def report(ours: Count, theirs: Count | None, targets: dict[str, float]) -> int:
@@ -176,6 +244,8 @@ def report(ours: Count, theirs: Count | None, targets: dict[str, float]) -> int:
                 missed |= ratio > targets[what]
                 line += f" (target {targets[what]})"
         print(line)
+    if ours.warm or ours.cold:
+        print(f"{len(ours.nodes)} pods made {ours.warm} warm and {ours.cold} cold starts")
     if theirs is not None:
         print(f"the checkouts chose {'the same' if ours.nodes == theirs.nodes else 'different'} nodes")
     return int(missed)

@@ -1,0 +1,19 @@
+"""The events of the benchmark `instructions`, played without callgrind."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+import pytest
+
+from bench import _player, instructions
+from bench.instructions import Setup
+
+
+@pytest.mark.parametrize(("keeps", "starts"), [(True, (6, 6)), (False, (0, 0))])
+def test_half_of_the_workloads_find_warm_devices_if_the_field_is_set(monkeypatch, tmp_path, keeps, starts):
+    monkeypatch.setattr(_player.ctypes, "CDLL", Mock())
+    setup = Setup(replicas=2, whole=True, used_before=True, keeps_setting=keeps)
+    played = _player.play(_player.Player(tmp_path), instructions.script(setup))
+    assert len(played["nodes"]) == 12
+    assert (played["warm"], played["cold"]) == starts
