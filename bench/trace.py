@@ -1,4 +1,4 @@
-"""How well the operator packs Alibaba's GPU trace of 2023, beside published policies and kube-scheduler.
+"""How well the operator does on Alibaba's GPU traces, beside published policies and kube-scheduler.
 
     python -m bench trace [EXPERIMENT ...] --data DIR [--seeds 101 102] [--every 8] [--only CASE ...]
 
@@ -15,17 +15,27 @@ departures: random pods leave to hold the load at 85 %; a quarter of the nodes.
 replicas:   equal pods belong to one ReplicaSet; a quarter of the nodes, in three zones.
 largest:    the largest nodes are the first by name; a quarter of the nodes.
 mixed:      a model of kube-scheduler places the pods without GPUs; all nodes.
+models:     a third of the pods selects GPU models; a quarter of the nodes.
 calls:      function calls for a decision on all nodes, against an eighth of them; first seed.
 cost:       CPU and peak memory of `simulate` on all nodes, in turns with --other; first seed.
 live:       a tenth of the nodes on a real control plane, with and without the operator; first seed.
 
-By default all run, except `live`, and `cost` only with --other.
+In two more experiments, pods come and go at the times of a trace, and wait until they fit. A GPU takes time
+to load a setting. The operator runs without and with `keepsSetting`.
+
+waiting:    the hours that pods wait at a load of 88 %; a quarter of the nodes.
+warm:       loads, and the time until a pod can work, on two traces with real settings. DIR needs two files of
+            https://github.com/alibaba/clusterdata: cluster-trace-v2026-GenAI/lora_request_trace.csv (Lin et
+            al., SoCC 2025) and cluster-trace-gpu-v2025/disaggregated_DLRM_trace.csv (Yang et al., NSDI 2025).
+
+By default all run, except `live`, `waiting` and `warm`, and `cost` only with --other.
 Exit code: 0 if all targets are met, 1 if one is missed, 2 for bad data or a wrong answer.
 """
 
 from __future__ import annotations
 
 import argparse
+import math
 import shlex
 import sys
 import tempfile
@@ -35,7 +45,7 @@ from pathlib import Path
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
-from bench._trace import figure, live, product, references
+from bench._trace import figure, live, product, references, timelines, warm
 from bench._trace.judge import ReplayError, Result, judge, replay
 from bench._trace.workload import Case, DataError, Workload, draw, read_nodes, read_pods
 from bench.operator import checkout
@@ -56,11 +66,17 @@ CASES: Final = {
     "replicas": {"default": Case(replicas=True)},
     "largest": {"default": Case(order="largest"), "multigpu50": Case("multigpu50", order="largest")},
     "mixed": {"default": Case(cpu_pods="bound")},
+    "models": {"gpuspec33": Case("gpuspec33", models=True)},
     "calls": {"default": Case()},
     "cost": {"default": Case()},
     "live": {"default": Case()},
+    "waiting": {"zipf8": Case(settings=8), "zipf64": Case(settings=64)},
+    "warm": dict.fromkeys(warm.TITLES, Case(pod_list="")),
 }
-EVERY: Final = {"cases": 4, "departures": 4, "replicas": 4, "largest": 4, "live": 10}
+TIMED: Final = ("waiting", "warm")
+EVERY: Final = dict.fromkeys(("cases", "departures", "replicas", "largest", "models", *TIMED), 4) | {
+    "live": 10
+}
 PUBLISHED: Final = {
     "default": {"best fit": 93.08, "FGD": 95.39},
     "gpushare100": {"best fit": 85.01, "FGD": 86.90},
@@ -98,6 +114,9 @@ def targets(experiment: str, case: Case, results: Mapping[str, Result]) -> Itera
             yield Target(f"{name} as published", results[name].allocated, share - 0.5, share + 0.5)
     elif experiment == "mixed":
         yield Target("allocated", ours.allocated, least=94.0 if case.pod_list == "default" else fgd.allocated)
+    elif experiment == "models":
+        yield Target("pods refused", ours.all_refused, most=1.05 * fgd.all_refused)
+        yield Target("GPUs on nodes in use at half load", ours.gpus_at_half, most=1.15 * fgd.gpus_at_half)
     else:
         if experiment == "cases":
             yield Target("allocated", ours.allocated, least=fgd.allocated)
@@ -107,22 +126,23 @@ def targets(experiment: str, case: Case, results: Mapping[str, Result]) -> Itera
 
 
 def mean_of(results: Sequence[Result]) -> Result:
-    *figures, curves = zip(*results, strict=True)
+    *figures, curves, gpus, all_refused = zip(*results, strict=True)
     allocated, first_refusal, nodes, refused, large = map(fmean, figures)
     curve = [fmean(one[min(load, len(one) - 1)] for one in curves) for load in range(max(map(len, curves)))]
-    return Result(allocated, first_refusal, nodes, refused, large, curve)
+    return Result(allocated, first_refusal, nodes, refused, large, curve, fmean(gpus), fmean(all_refused))
 
 
 def show(runs: Mapping[str, Sequence[Result]]) -> dict[str, Result]:
     """Print the table of a case, and return the means."""
     means = {name: mean_of(results) for name, results in runs.items()}
-    print(f"  {'':15}allocated{'range':>14}  first refusal  nodes at half load  8-GPU pods refused")
+    columns = "first refusal  nodes at half load  their GPUs  pods refused  8-GPU pods refused"
+    print(f"  {'':15}allocated{'range':>14}  {columns}")
     for name, one in means.items():
         shares = [result.allocated for result in runs[name]]
         spread, refused = f"{min(shares):.2f}-{max(shares):.2f}", f"{one.refused:.1f} of {one.large:.1f}"
         print(
             f"  {name:15}{one.allocated:7.2f} %{spread:>14}{one.first_refusal:13.0f} %"
-            f"{one.nodes_at_half:20.1f}{refused:>20}"
+            f"{one.nodes_at_half:20.1f}{one.gpus_at_half:12.1f}{one.all_refused:14.1f}{refused:>20}"
         )
     return means
 
@@ -137,6 +157,9 @@ class Bench:
     def run(self, experiment: str, cases: Mapping[str, Case]) -> Iterator[tuple[str, Target]]:
         args, leads = self._args, []
         every = args.every or EVERY.get(experiment, 1)
+        if experiment in TIMED:
+            yield from (self._warm if experiment == "warm" else self._waiting)(cases, every)
+            return
         single = {"calls": self._calls, "cost": self._cost, "live": self._live}.get(experiment)
         for name, case in cases.items():
             seeds = args.seeds[:1] if single else args.seeds
@@ -169,6 +192,31 @@ class Bench:
             self._figure.write_text(figure.svg(title, {name: one.curve for name, one in means.items()}))
             self._figure = None
         return means
+
+    def _warm(self, cases: Mapping[str, Case], every: int) -> Iterator[tuple[str, Target]]:
+        args, means, ratios = self._args, {}, []
+        for name in cases:
+            drawn = [warm.draw(args.data, name, seed, every) for seed in args.seeds]
+            title = f"warm, {name}"
+            found = means[name] = warm.compare(title, drawn, warm.POLICIES, self._options, args.load_seconds)
+            if name == "images-shared":
+                warm.show_gpus_needed(drawn, self._options, args.load_seconds)
+            ratios.append(max(1, found[warm.KEEPING].loads) / max(1, found[warm.SIMPLE].loads))
+            yield title, Target("loads, as a multiple of the simple rule's", ratios[-1], most=1.1)
+        if cases == CASES["warm"]:
+            print("warm, mean of all three:")
+            yield "warm", Target("loads, as a multiple of the simple rule's", fmean(ratios), most=1.0)
+        if self._figure:
+            self._figure.write_text(warm.svg(means))
+            self._figure = None
+
+    def _waiting(self, cases: Mapping[str, Case], every: int) -> Iterator[tuple[str, Target]]:
+        args, policies = self._args, (warm.PLAIN, warm.KEEPING)
+        for name, case in cases.items():
+            drawn = [timelines.overlaid(args.data, case, seed, every) for seed in args.seeds]
+            title = f"waiting, {name}"
+            found = warm.compare(title, drawn, policies, self._options, args.load_seconds)
+            yield title, Target("hours waited", found[warm.KEEPING].hours, most=1.1 * found[warm.PLAIN].hours)
 
     def _calls(self, large: Workload) -> Iterator[Target]:
         args = self._args
@@ -213,7 +261,7 @@ class Bench:
 
 def select(args: argparse.Namespace) -> dict[str, dict[str, Case]]:
     """Return the cases of each experiment that the arguments select."""
-    usual = [name for name in CASES if name != "live" and (name != "cost" or args.other)]
+    usual = [name for name in CASES if name not in ("live", *TIMED) and (name != "cost" or args.other)]
     selected = {}
     for experiment in args.experiments or usual:
         cases = {name: case for name, case in CASES[experiment].items() if name in (args.only or [name])}
@@ -235,6 +283,12 @@ def positive(text: str) -> int:
     return int(text)
 
 
+def seconds(text: str) -> float:
+    if not 0 <= float(text) < math.inf:
+        raise argparse.ArgumentTypeError(f"must be 0 or more seconds, not {text!r}")
+    return float(text)
+
+
 def parse(argv: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="python -m bench trace",
@@ -246,28 +300,46 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
     add("--data", type=Path, metavar="DIR", help="read the trace from this folder")
     add("--seeds", type=int, nargs="+", default=range(101, 106), metavar="SEED", help="default: 101 to 105")
     add("--every", type=positive, metavar="N", help="take every n-th node; 1 is the whole cluster")
-    add("--only", nargs="+", choices=CASES["cases"], metavar="CASE", help="run only these: %(choices)s")
+    names = list(dict.fromkeys(name for cases in CASES.values() for name in cases))
+    add("--only", nargs="+", choices=names, metavar="CASE", help="run only these: %(choices)s")
     add("--lists", nargs="+", metavar="NAME", help="replace the default list by DIR/openb_pod_list_NAME.csv")
     add(
         "--flags", type=shlex.split, default=[], help='set options of the operator: --flags="--packing=false"'
     )
     add("--other", type=checkout, metavar="FOLDER", help="compare the cost with this checkout")
     add("--pairs", type=positive, default=3, help="measure the cost this often (default: 3)")
-    add("--figure", type=Path, metavar="FILE.svg", help="draw the first case")
+    add(
+        "--load-seconds",
+        type=seconds,
+        default=timelines.LOAD_SECONDS,
+        help="time of a load (default: %(default)s)",
+    )
+    add("--figure", type=Path, metavar="FILE.svg", help="draw the first case, or all cases of warm")
     args = parser.parse_args(argv)
     if args.data is None:
-        parser.error(str(DataError("--data", "no folder is given")))
+        source = [timelines.BOTH_SOURCES] if args.experiments == ["warm"] else []
+        parser.error(str(DataError("--data", "no folder is given", *source)))
     if unknown := [name for name in args.experiments if name not in CASES]:
         parser.error(f"unknown experiment {unknown[0]!r}; choose from {', '.join(CASES)}")
     if "cost" in args.experiments and not args.other:
         parser.error("the experiment cost needs --other")
     if not (selected := select(args)):
         parser.error("these experiments have no such case")
-    if args.figure and not selected.keys() - {"calls", "cost", "live"}:
-        parser.error("calls, cost and live have no figure")
+    if args.figure and not selected.keys() - {"calls", "cost", "live", "waiting"}:
+        parser.error("calls, cost, live and waiting have no figure")
     if args.figure and not args.figure.parent.is_dir():
         parser.error(f"--figure: the folder {args.figure.parent} does not exist")
     return args
+
+
+def check_data(data: Path, selected: Mapping[str, Mapping[str, Case]]) -> None:
+    for experiment, cases in selected.items():
+        for name, case in cases.items():
+            if experiment == "warm":
+                warm.draw(data, name, 0, 1)
+                continue
+            read_nodes(data, models=case.models)
+            (timelines.read_jobs if experiment == "waiting" else read_pods)(data, case.pod_list)
 
 
 def main(argv: Sequence[str]) -> int:
@@ -276,9 +348,7 @@ def main(argv: Sequence[str]) -> int:
     selected = select(args)
     try:
         # A bad file ends the run before its first long experiment.
-        read_nodes(args.data)
-        for pod_list in sorted({case.pod_list for cases in selected.values() for case in cases.values()}):
-            read_pods(args.data, pod_list)
+        check_data(args.data, selected)
         with tempfile.TemporaryDirectory() as folder:
             bench = Bench(args, Path(folder))
             for experiment, cases in selected.items():

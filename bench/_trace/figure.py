@@ -1,14 +1,15 @@
-"""Draws the unallocated GPU capacity over the load as SVG. A white card keeps it readable on dark pages."""
+"""Draws curves and bars as SVG. A white card keeps them readable on dark pages."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from html import escape
 from typing import Final
 
 _LOADS: Final = range(80, 131)
 _LEFT, _RIGHT, _TOP, _BOTTOM = 56, 520, 48, 296
+_BAR_LEFT, _BAR_WIDTH = 240, 340
 _LINE_HEIGHT: Final = 17
 _STYLES: Final = {
     "operator": ("#1d63c4", 'stroke-width="3"'),
@@ -24,14 +25,40 @@ def svg(title: str, curves: Mapping[str, Sequence[float]]) -> str:
     idle = {
         name: [100 - curve[min(load, len(curve) - 1)] for load in _LOADS] for name, curve in curves.items()
     }
+    heading = f"Unallocated GPU capacity, {title}"
+    return _card(f"Unallocated GPU capacity over load: {title}", heading, 350, _plot(idle))
+
+
+def bars(title: str, panels: Mapping[str, Mapping[str, tuple[float, str]]], marked: str) -> str:
+    """Draw a length and its label for each policy. Each panel has its own scale."""
+    parts, y = [], 36
+    for heading, rows in panels.items():
+        y += 24
+        parts.append(f'<text x="14" y="{y}" font-weight="bold">{escape(heading)}</text>')
+        longest = max(length for length, _ in rows.values()) or 1
+        for name, (length, label) in rows.items():
+            y += 21
+            width = max(1, round(_BAR_WIDTH * length / longest))
+            colour = _STYLES["operator"][0] if name == marked else "#8b95a5"
+            style = f' fill="{colour}" font-weight="bold"' if name == marked else ""
+            parts += (
+                f'<text x="{_BAR_LEFT - 8}" y="{y}" text-anchor="end"{style}>{escape(name)}</text>',
+                f'<rect x="{_BAR_LEFT}" y="{y - 12}" width="{width}" height="15" fill="{colour}"/>',
+                f'<text x="{_BAR_LEFT + width + 8}" y="{y}"{style}>{escape(label)}</text>',
+            )
+        y += 8
+    return _card(title, title, y + 10, parts)
+
+
+def _card(title: str, heading: str, height: int, parts: Iterable[str]) -> str:
     return "\n".join(
         (
-            '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 720 350" '
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 720 {height}" '
             'font-family="Helvetica, Arial, sans-serif" font-size="14" fill="#1b2430">',
-            f"<title>Unallocated GPU capacity over load: {escape(title)}</title>",
-            '<rect x="1" y="1" width="718" height="348" rx="10" fill="#ffffff" stroke="#c5ccd6"/>',
-            f'<text x="14" y="26" font-weight="bold">Unallocated GPU capacity, {escape(title)}</text>',
-            *_plot(idle),
+            f"<title>{escape(title)}</title>",
+            f'<rect x="1" y="1" width="718" height="{height - 2}" rx="10" fill="#ffffff" stroke="#c5ccd6"/>',
+            f'<text x="14" y="26" font-weight="bold">{escape(heading)}</text>',
+            *parts,
             "</svg>\n",
         )
     )

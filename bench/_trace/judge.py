@@ -1,6 +1,6 @@
 """Replays a workload with a policy, and checks and measures its answers with no code of the product.
 
-A placed pod must fit: CPU, memory, number of pods, GPU capacity, and one setting on each GPU.
+A placed pod must fit: CPU, memory, number of pods, GPU model and capacity, and one setting on each GPU.
 A refused pod must fit on no node. It does not come back.
 """
 
@@ -44,6 +44,8 @@ class Host:
         """Return the GPUs that a pod may get, or None if the pod does not fit."""
         if pod.cpu > self.cpu or pod.memory > self.memory or not self.pods:
             return None
+        if pod.models and self.node.model not in pod.models:
+            return None
         gpus = [
             gpu
             for gpu, free in enumerate(self.free)
@@ -74,6 +76,10 @@ class Result(NamedTuple):
     """The pods with 8 GPUs that arrived at a load of at most 90 %."""
     curve: Sequence[float]
     """The allocated share when the load first exceeded 0 %, 1 %, and so on."""
+    gpus_at_half: float = 0
+    """The GPUs of the ``nodes_at_half``."""
+    all_refused: float = 0
+    """The pods with any number of GPUs that were refused at a load of at most 90 %."""
 
 
 def replay(workload: Workload, policy: Policy) -> list[Place | None]:
@@ -91,12 +97,19 @@ def replay(workload: Workload, policy: Policy) -> list[Place | None]:
     return places
 
 
+def check(hosts: Sequence[Host], number: int, pod: Pod, place: Place) -> None:
+    """Raise an error unless the pod fits in its place."""
+    usable = hosts[place.node].usable(pod) if 0 <= place.node < len(hosts) else None
+    if usable is None or not pod.gpus == len(place.gpus) == len(set(usable).intersection(place.gpus)):
+        raise ReplayError(f"pod {number} does not fit on node {place.node} with the GPUs {place.gpus}")
+
+
 def judge(workload: Workload, places: Sequence[Place | None], *, may_refuse: bool = False) -> Result:
     """Check and measure the answers. With ``may_refuse``, a policy may refuse pods that fit."""
     if len(places) != len(workload.pods):
         raise ReplayError(f"{len(places)} answers for {len(workload.pods)} pods")
     hosts, percent = [Host(node) for node in workload.nodes], workload.capacity / 100
-    asked = allocated = at_half = refused = large = 0
+    asked = allocated = refused = large = all_refused = 0
     first_refusal = None
     curve: list[float] = []
     used: set[int] = set()
@@ -116,17 +129,18 @@ def judge(workload: Workload, places: Sequence[Place | None], *, may_refuse: boo
             large += 1
             refused += place is None
         if place is None:
+            all_refused += bool(pod.gpus) and load <= _EARLY
             if not may_refuse and pod not in misfits and any(host.usable(pod) is not None for host in hosts):
                 raise ReplayError(f"pod {number} was refused, but it fits")
             misfits.add(pod)
             first_refusal = load if first_refusal is None else first_refusal
             continue
-        usable = hosts[place.node].usable(pod) if 0 <= place.node < len(hosts) else None
-        if usable is None or not pod.gpus == len(place.gpus) == len(set(usable).intersection(place.gpus)):
-            raise ReplayError(f"pod {number} does not fit on node {place.node} with the GPUs {place.gpus}")
+        check(hosts, number, pod, place)
         hosts[place.node].add(pod, place.gpus)
         allocated += pod.size
-        used.add(place.node)
-        at_half = len(used) if len(curve) <= 50 else at_half
+        if len(curve) <= 50:
+            used.add(place.node)
     first_refusal = asked / percent if first_refusal is None else first_refusal
-    return Result(allocated / percent, first_refusal, at_half, refused, large, [*curve, allocated / percent])
+    curve.append(allocated / percent)
+    gpus = sum(workload.nodes[node].gpus for node in used)
+    return Result(allocated / percent, first_refusal, len(used), refused, large, curve, gpus, all_refused)

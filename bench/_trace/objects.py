@@ -6,6 +6,7 @@ claims. So a pod without GPUs that it has to place claims a token, which has no 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
@@ -39,7 +40,9 @@ def cluster(workload: Workload) -> Iterator[JSON]:
     drivers = (GPU, TOKEN) if workload.case.cpu_pods == "claiming" else (GPU,)
     key = {"name": "setting", "apiGroup": GPU, "kind": "Config", "expression": "parameters.setting"}
     for driver in drivers:
-        keys = {"sharingAffinity": [key]} if driver == GPU else {}
+        keys: JSON = {"sharingAffinity": [key]} if driver == GPU else {}
+        if workload.case.keeps_setting:
+            keys["keepsSetting"] = True
         yield _object("sharingaffinity.dev/v1alpha1", "SharingAffinityDriver", driver, spec=keys)
         selector = {"cel": {"expression": f'device.driver == "{driver}"'}}
         yield _object(_DRA, "DeviceClass", driver, spec={"selectors": [selector]})
@@ -53,6 +56,8 @@ def cluster(workload: Workload) -> Iterator[JSON]:
             raw["metadata"]["labels"] = {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone}
         yield raw
         gpus: list[JSON] = [{"name": f"gpu-{gpu}", "capacity": {"milli": milli}} for gpu in range(node.gpus)]
+        if node.model:
+            gpus = [{**gpu, "attributes": {"model": {"string": node.model}}} for gpu in gpus]
         for driver in drivers:
             devices: list[JSON] = gpus if driver == GPU else [{"name": "token"}]
             spec = {
@@ -69,6 +74,9 @@ def claim(name: str, pod: Pod) -> JSON:
     if pod.gpus:
         capacity = {"requests": {"milli": str(pod.share)}}
         exactly = {"deviceClassName": GPU, "count": pod.gpus, "capacity": capacity}
+        if pod.models:
+            expression = f'device.attributes["{GPU}"].model in {json.dumps(pod.models)}'
+            exactly["selectors"] = [{"cel": {"expression": expression}}]
         parameters = {"apiVersion": f"{GPU}/v1", "kind": "Config", "setting": pod.setting}
         devices = {
             "requests": [{"name": "main", "exactly": exactly}],

@@ -84,30 +84,32 @@ def best_fit(host: Host, pod: Pod, usable: list[int]) -> Offer:
 
 def fgd(pods: Sequence[Pod]) -> Rule:
     """Add the least GPU capacity that a typical pod cannot use. FGD knows 95 % of the pods beforehand."""
-    typical: Counter[tuple[int, int, int]] = Counter()
-    for shape, count in Counter((pod.cpu, pod.gpus, pod.share) for pod in pods).most_common():
+    typical: Counter[tuple[int, int, int, tuple[str, ...]]] = Counter()
+    for shape, count in Counter((pod.cpu, pod.gpus, pod.share, pod.models) for pod in pods).most_common():
         if typical.total() >= _TYPICAL * len(pods):
             break
         typical[shape] = count
-    levels = sorted({0} | {cpu for cpu, _, _ in typical})
+    levels = sorted({0} | {cpu for cpu, *_ in typical})
 
     @cache
-    def at_level(level: int, free: tuple[int, ...]) -> float:
+    def at_level(level: int, free: tuple[int, ...], model: str) -> float:
         usable = 0
-        for (cpu, gpus, share), count in typical.items():
+        for (cpu, gpus, share, models), count in typical.items():
+            if models and model not in models:
+                continue
             if gpus and cpu <= level and len(large := [one for one in free if one >= share]) >= gpus:
                 usable += count * sum(large)
         return sum(free) - usable / typical.total()
 
-    def fragments(cpu: int, free: Sequence[int]) -> float:
-        return at_level(levels[bisect_right(levels, cpu) - 1], tuple(sorted(free)))
+    def fragments(cpu: int, free: Sequence[int], model: str) -> float:
+        return at_level(levels[bisect_right(levels, cpu) - 1], tuple(sorted(free)), model)
 
     def rule(host: Host, pod: Pod, usable: list[int]) -> Offer:
-        before = fragments(host.cpu, host.free)
+        before = fragments(host.cpu, host.free, host.node.model)
 
         def offer(gpus: list[int]) -> Offer:
             free = [one - pod.share if gpu in gpus else one for gpu, one in enumerate(host.free)]
-            growth = fragments(host.cpu - pod.cpu, free) - before
+            growth = fragments(host.cpu - pod.cpu, free, host.node.model) - before
             return -int(100 / (1 + math.exp(growth / WHOLE))), gpus
 
         if pod.gpus != 1:

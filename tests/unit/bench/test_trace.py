@@ -69,6 +69,7 @@ def test_departures_hold_the_load(data):
         (HALF._replace(cpu=15_001), Place(0, (1,))),
         (HALF._replace(memory=63_001), Place(0, (1,))),
         (HALF._replace(gpus=2), Place(0, (1, 1))),
+        (HALF._replace(models=("T4",)), Place(0, (1,))),
         (HALF, Place(0, ())),
         (HALF, Place(0, (2,))),
         (HALF, Place(1, (0,))),
@@ -92,11 +93,12 @@ def test_the_judge_counts_refusals_only_up_to_a_load_of_90_percent():
     workload = Workload([LARGE, SMALL, SMALL, LARGE], [ONE, ONE, EIGHT, HALF, EIGHT])
     result = judge(workload, [Place(0, (0,)), Place(3, (0,)), None, Place(1, (0,)), None])
     assert result[:5] == (12.5, 50, 2, 1, 1)
+    assert (result.gpus_at_half, result.all_refused) == (16, 1)
     assert [result.curve[load] for load in (4, 5, 52, 53)] == [0, 5, 10, 12.5]
 
 
 def test_the_judge_and_the_references_import_nothing_of_the_product():
-    own = ("judge", "references", "workload")
+    own = ("judge", "references", "timed_judge", "timelines", "warm_rules", "workload")
     for name in own:
         source = (product.ROOT / "bench" / "_trace" / f"{name}.py").read_text()
         for module in re.findall(r"^\s*(?:from|import) ([\w.]+)", source, re.MULTILINE):
@@ -121,6 +123,21 @@ def test_where_a_reference_puts_two_halves(name, places):
 def test_fgd_keeps_a_node_whole_for_a_typical_pod():
     workload = Workload([LARGE, SMALL], [ONE, EIGHT])
     assert replay(workload, references.reference("FGD", workload))[0] == Place(1, (0,))
+
+
+def test_fgd_leaves_a_model_to_the_pods_that_select_it():
+    nodes = [SMALL._replace(model="T4"), SMALL._replace(model="P100")]
+    workload = Workload(nodes, [ONE, ONE._replace(models=("T4",))])
+    assert [place.node for place in replay(workload, references.reference("FGD", workload))] == [1, 0]
+
+
+def test_models_count_only_in_their_case_and_reach_the_engine(data):
+    (data / NODE_LIST).write_text("cpu_milli,memory_mib,gpu,model\n9000,9000,2,A\n9000,9000,2,B\n")
+    (data / PODS).write_text("cpu_milli,memory_mib,num_gpu,gpu_milli,gpu_spec\n1,1,1,1000,C|B|B\n")
+    for case, allocated in ((Case(), 100), (Case(models=True), 50)):
+        workload = draw(data, case, 1, 1)
+        places = replay(workload, product.Product(workload, product.options_of([])))
+        assert judge(workload, places).allocated == allocated
 
 
 def test_a_partition_lends_no_gpu_to_another_setting():
