@@ -105,6 +105,12 @@ spec:
                     them are an error.
                   type: string
                   enum: [Last]
+                keepsSetting:
+                  description: |-
+                    True: a device keeps its setting after its last claim, so pods prefer a clean device that last had
+                    their keys. This also applies to pools that publish their own extractors. It never admits or
+                    refuses a claim. False or unset: only pools whose SharingAffinitySlice has this field do so.
+                  type: boolean
                 lockLimits:
                   description: |-
                     How many devices of the driver a namespace may lock. Each device on which it has a claim counts. At

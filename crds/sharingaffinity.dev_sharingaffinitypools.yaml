@@ -1,5 +1,6 @@
 # SharingAffinityPool: the lock state of one affinity pool, for people. The operator writes it after the fact, folds
-# changes together, never reads it back and deletes it with the pool: the truth is in the ResourceClaims.
+# changes together and deletes it with the pool. It reads back only the last settings, which are hints: the truth is in
+# the ResourceClaims.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -77,7 +78,8 @@ spec:
         openAPIV3Schema:
           description: |-
             SharingAffinityPool shows the devices of one pool, their locks, and the claims that use them. The operator
-            writes this object for people to read. If you edit it, nothing changes.
+            writes this object for people to read. After a restart, it reads the devices' last settings from here.
+            If you edit the object, no lock changes.
           type: object
           required: [spec]
           properties:
@@ -124,6 +126,12 @@ spec:
                   items:
                     type: string
                     maxLength: 63
+                extractorsHash:
+                  description: |-
+                    Identifies the extractors that gave the devices' last settings. Present only if the pool keeps its
+                    setting.
+                  type: string
+                  maxLength: 128
                 summary:
                   description: 'All locks in one line, for example: eth1 subnet=a (2), eth2 subnet=b (1).'
                   type: string
@@ -191,6 +199,17 @@ spec:
                         maxProperties: 256
                         additionalProperties:
                           type: string
+                      lastSetting:
+                        description: The keys of a clean device's last lock, if the pool keeps its setting.
+                        type: object
+                        maxProperties: 256
+                        additionalProperties:
+                          type: string
+                      retention:
+                        description: |-
+                          Of two clean devices, the one with the lower number changes its setting first. Present only
+                          if the pool keeps its setting.
+                        type: number
                       capacity:
                         description: Capacity of the device.
                         type: object

@@ -173,6 +173,12 @@ spec:
                   description: Every node reaches the devices of this pool.
                   type: boolean
                   enum: [true]
+                keepsSetting:
+                  description: |-
+                    True: a device of this pool keeps its setting after its last claim, so pods prefer a clean device
+                    that last had their keys. It never admits or refuses a claim. The SharingAffinityDriver can set
+                    this for all pools.
+                  type: boolean
                 pool:
                   description: The pool, joined with ResourceSlices by driver, name and generation.
                   type: object
