@@ -91,6 +91,12 @@ spec:
                 enum:
                 - Last
                 type: string
+              keepsSetting:
+                description: |-
+                  True: a device keeps its setting after its last claim, so pods prefer a clean device that last had
+                  their keys. This also applies to pools that publish their own extractors. It never admits or
+                  refuses a claim. False or unset: only pools whose SharingAffinitySlice has this field do so.
+                type: boolean
               lockLimits:
                 description: |-
                   How many devices of the driver a namespace may lock. Each device on which it has a claim counts. At
@@ -616,7 +622,8 @@ spec:
       openAPIV3Schema:
         description: |-
           SharingAffinityPool shows the devices of one pool, their locks, and the claims that use them. The operator
-          writes this object for people to read. If you edit it, nothing changes.
+          writes this object for people to read. After a restart, it reads the devices' last settings from here.
+          If you edit the object, no lock changes.
         properties:
           apiVersion:
             type: string
@@ -768,6 +775,12 @@ spec:
                       maxItems: 16
                       type: array
                       x-kubernetes-list-type: atomic
+                    lastSetting:
+                      additionalProperties:
+                        type: string
+                      description: The keys of a clean device's last lock, if the pool keeps its setting.
+                      maxProperties: 256
+                      type: object
                     lock:
                       additionalProperties:
                         type: string
@@ -782,6 +795,11 @@ spec:
                       maxLength: 253
                       minLength: 1
                       type: string
+                    retention:
+                      description: |-
+                        Of two clean devices, the one with the lower number changes its setting first. Present only
+                        if the pool keeps its setting.
+                      type: number
                     state:
                       description: |-
                         Clean: no claim uses the device. Locked: claims with the same keys use it.
@@ -802,6 +820,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              extractorsHash:
+                description: |-
+                  Identifies the extractors that gave the devices' last settings. Present only if the pool keeps its
+                  setting.
+                maxLength: 128
+                type: string
               generation:
                 description: Generation of the pool.
                 format: int64
@@ -929,6 +953,12 @@ spec:
                 x-kubernetes-validations:
                 - message: driver is immutable; delete this object and create another
                   rule: self == oldSelf
+              keepsSetting:
+                description: |-
+                  True: a device of this pool keeps its setting after its last claim, so pods prefer a clean device
+                  that last had their keys. It never admits or refuses a claim. The SharingAffinityDriver can set
+                  this for all pools.
+                type: boolean
               nodeName:
                 description: The one node that has the devices of this pool.
                 maxLength: 253
