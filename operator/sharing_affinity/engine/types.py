@@ -185,6 +185,9 @@ class ClaimWrite:
     finalizers: tuple[str, ...] = ()
     guarded: bool = False
     """Write a guard that stands for ``reserved_for`` (:mod:`follow_ups`)."""
+    warm: int = 0
+    cold: int = 0
+    """This claim's part of `Placed.warm` and `Placed.cold`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -355,6 +355,8 @@ class Placer:
         after = frozenset(c.meta.uid for c in pod_claims.allocated if c.meta.uid in self._state.assumed)
         excluded = self._excluded(pod_claims)
         warm, cold = starts(self._state, solution) if self._state.last_settings.by_pool else (0, 0)
+        if warm or cold:
+            writes = self._with_starts(writes, solution, (warm, cold))
         return Placed(
             pod.key,
             pod.meta.uid,
@@ -366,3 +368,14 @@ class Placer:
             warm=warm,
             cold=cold,
         )
+
+    def _with_starts(
+        self, writes: list[ClaimWrite], solution: Solution, total: tuple[int, int]
+    ) -> list[ClaimWrite]:
+        """Count each start for the first claim that gets the device, because one write can fail alone."""
+        firsts = (solution._replace(results=solution.results[:end]) for end in range(1, len(writes)))
+        sums = [(0, 0), *(starts(self._state, part) for part in firsts), total]
+        return [
+            replace(write, warm=after[0] - before[0], cold=after[1] - before[1])
+            for write, before, after in zip(writes, sums, sums[1:], strict=False)
+        ]
