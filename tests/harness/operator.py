@@ -296,6 +296,7 @@ class Site:
         more: Sequence[Sequence[Json]] = (),
         fenced: bool = True,
         pool: str | None = None,
+        keeps_setting: bool = False,
         **fields: Any,
     ) -> None:
         """Publish a pool as the NIC driver does: first metadata, then devices, then delete the old
@@ -319,6 +320,7 @@ class Site:
                     **where,
                     "pool": {**identity, "resourceSliceCount": 1 + len(metadata)},
                     "sharingAffinity": list(entries),
+                    **({"keepsSetting": True} if keeps_setting else {}),
                 },
             }
             self._add_slice("/apis/sharingaffinity.dev/v1alpha1/sharingaffinityslices", body)

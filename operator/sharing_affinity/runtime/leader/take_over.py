@@ -1,4 +1,4 @@
-"""Prepares a new leader for its first decision, by reading all claims.
+"""Prepares a new leader for its first decision, by reading all claims and the last settings of devices.
 
 The lease of the previous leader has expired, so it starts no new writes. A write that it has started may
 still succeed, but only on a claim with a record that announces the write. The engine counts the devices of
@@ -17,9 +17,10 @@ from typing import Protocol
 
 import structlog
 
-from sharing_affinity.engine import Engine
+from sharing_affinity.engine import Engine, PoolId
 from sharing_affinity.runtime.kube.kinds import CLAIMS
 from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.runtime.leader.last_settings import LastSettings
 from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
 from sharing_affinity.runtime.writes.lost_writes import Ask
@@ -83,14 +84,28 @@ class TakeOver:
         # No other replica has led since that list was requested, and this process has not written before.
         if self._term or (claims.status.listed_from or 0.0) <= self._lead.since:
             await claims.relist()
+        await self._read_views(term)
         pools, unsettled = await self._ask(lambda engine: _begin(engine, self._wall()))
         if self._leads(term):
             self._term = term
             self._reporting.lead(pools)
             log.info("allocating", term=term, unsettled=unsettled)
 
+    async def _read_views(self, term: int) -> None:
+        """Start to read the stored views. Wait for them only if a pool keeps its setting."""
+        pools, keeps_setting = await self._ask(_pools)
+        if self._leads(term):
+            last_settings = LastSettings(self._ask, self._reporting)
+            self._reporting.read_views(pools, last_settings)
+            if keeps_setting:
+                await last_settings.wait()
+
     def _leads(self, term: int) -> bool:
         return self._lead.leading and self._lead.term == term
+
+
+def _pools(engine: Engine) -> tuple[tuple[PoolId, ...], bool]:
+    return engine.affinity_pools(), any(pool.keeps_setting for pool in engine.published()[1])
 
 
 def _begin(engine: Engine, now: float) -> tuple[tuple[tuple[str, str], ...], int]:

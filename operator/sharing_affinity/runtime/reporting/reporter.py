@@ -39,6 +39,7 @@ from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import About, Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.statuses import failing_extractors
+from sharing_affinity.runtime.reporting.views import Restorer
 from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
@@ -67,7 +68,7 @@ class Views(Protocol):
 
     def forget_slice(self, uid: str) -> None: ...
 
-    def lead(self, present: Iterable[PoolId]) -> None: ...
+    def lead(self, present: Iterable[PoolId], restorer: Restorer | None = None) -> None: ...
 
 
 @dataclass(slots=True)
@@ -279,6 +280,10 @@ class Reporting:
 
     # --- leadership -----------------------------------------------------------------------------------------
 
+    def read_views(self, pools: Iterable[PoolId], restorer: Restorer) -> None:
+        """Start to read the stored views, for a replica that is taking over. Call this before `lead`."""
+        self._views.lead(pools, restorer)
+
     def lead(self, pools: Iterable[PoolId]) -> None:
         """This replica is the leader now: show everything, and report the kept notices."""
         self._leads = True
@@ -286,12 +291,15 @@ class Reporting:
         self.noticed((), leading=False)
         self.tell(notice for _, notice in self._untold)
         self._untold.clear()
-        self.show_all(pools)
+        self._mark_all(pools)
 
     def show_all(self, pools: Iterable[PoolId]) -> None:
         """Show everything again. Only views that were deleted or have changed are written."""
         pools = tuple(pools)
         self._views.lead(pools)
+        self._mark_all(pools)
+
+    def _mark_all(self, pools: Iterable[PoolId]) -> None:
         self._pools.update(dict.fromkeys(pools))
         self._slices.update(dict.fromkeys(self._stored))
 

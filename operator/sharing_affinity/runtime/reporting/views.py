@@ -1,7 +1,8 @@
 """Writes the SharingAffinityPool of each pool, and the conditions of each SharingAffinitySlice.
 
-These views are for people; the operator never decides by them. Claim writes come first: each view is written
-at most once a second, and only its last state.
+These views are for people. A new leader takes only the last settings of devices from them, and writes no view
+before it has done so. Claim writes come first: each view is written at most once a second, and only its last
+state.
 
 `Views` writes by server-side apply, so a view that was edited or deleted is restored.
 """
@@ -12,8 +13,8 @@ import asyncio
 import datetime
 import hashlib
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Any, Final, Protocol
 
 import structlog
 
@@ -25,9 +26,12 @@ from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import METADATA, POOL_VIEWS, Kind
 from sharing_affinity.runtime.kube.snapshot import pages
 from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.runtime.reporting import view_settings
 from sharing_affinity.runtime.reporting.statuses import keep_times, pool_status, slice_conditions, untimed
 
 FIELD_MANAGER: Final = "sharing-affinity"
+_UNDECLARED: Final = "field not declared in schema"
+"""How server-side apply refuses a field that the custom resource definition lacks."""
 
 log = structlog.get_logger("views")
 
@@ -64,6 +68,14 @@ async def apply_status(
     )
 
 
+class Restorer(Protocol):
+    """Takes the views that have last settings; see :mod:`last_settings`."""
+
+    async def restore(self, views: Sequence[Mapping[str, Any]]) -> Collection[PoolId]: ...
+
+    def end(self, problem: str = "") -> None: ...
+
+
 class Views:
     """Writes views while this replica leads. `show_pools` and `show_slice` take the states."""
 
@@ -85,6 +97,9 @@ class Views:
         self._conditions: dict[str, tuple[Sequence[Mapping[str, Any]], int | None]] = {}
         self._unread: frozenset[PoolId] | None = None
         """The pools that existed when this replica became the leader, until it has read the stored views."""
+        self._restorer: Restorer | None = None
+        self._old_definition = False
+        """Whether the server has refused the fields for last settings since the views were read."""
         self._work = asyncio.Event()
 
     def show_pools(self, wanted: Iterable[PoolId], table: Iterable[PoolLocks]) -> None:
@@ -105,11 +120,13 @@ class Views:
         """A SharingAffinitySlice was deleted."""
         self._conditions.pop(uid, None)
 
-    def lead(self, present: Iterable[PoolId]) -> None:
-        """This replica is the leader now, and gets all states again. ``present`` are the pools that exist."""
+    def lead(self, present: Iterable[PoolId], restorer: Restorer | None = None) -> None:
+        """This replica is the leader now, and gets all states again. ``present`` are the pools that exist.
+        ``restorer`` gets the stored views until all have been read once."""
         # A write of the last term may still be in progress. If it fails, its state goes to the old queue.
         self._pools, self._slices = {}, {}
         self._unread = frozenset(present)
+        self._restorer = restorer or self._restorer
         self._work.set()
 
     async def run(self) -> None:
@@ -154,16 +171,25 @@ class Views:
     async def _read(self, present: frozenset[PoolId]) -> bool:
         """Read the stored views, so that only changed ones are written. Views of deleted pools go."""
         stored: dict[PoolId, Any] = {}
+        restorer = self._restorer
         try:
             # As a whole, the views of a large cluster would fill the memory and block the control loop.
             async for page in pages(self._client, POOL_VIEWS):
                 for view in page["items"]:
                     stored[view["spec"]["driver"], view["spec"]["pool"]] = view.get("status") or {}
+                if restorer is not None:
+                    for pool in await restorer.restore([*filter(_has_last_settings, page["items"])]):
+                        self._pools.pop(pool, None)  # this state would erase them
         except (ApiError, NoAnswerError) as error:
             log.debug("views not read", problem=str(error))
+            if restorer is not None:
+                restorer.end(str(error))
             return False
         if self._unread is not present:  # a new term has begun
             return False
+        if restorer is not None:
+            restorer.end()
+        self._restorer, self._old_definition = None, False
         self._written.clear()
         self._conditions.clear()
         for pool, status in stored.items():
@@ -182,7 +208,11 @@ class Views:
             return
         status = pool_status(locks)
         before = self._written.get(pool)
-        if before is not None and _timeless(before) == status:
+        if self._old_definition:
+            status = view_settings.without(status)
+        elif before is not None and locks.reason == reasons.PoolState.INCOMPLETE:
+            status = view_settings.with_unpublished(status, before)
+        if before is not None and view_settings.is_same(_timeless(before), status):
             return
         stored: list[Mapping[str, Any]] = before["conditions"] if before is not None else []
         if before is None:
@@ -207,6 +237,13 @@ class Views:
         except ApiError:
             # The view may have been deleted, and is created again then.
             self._written.pop(pool, None)
+            raise
+        except NoAnswerError as error:
+            if _UNDECLARED in str(error) and view_settings.HASH in status:
+                log.warning(
+                    "last settings are not stored: apply the CRDs of this version", problem=str(error)
+                )
+                self._old_definition = True
             raise
         self._written[pool] = status
 
@@ -238,6 +275,14 @@ class Views:
 
     def _now(self) -> str:
         return format_time(self._wall().timestamp())
+
+
+def _has_last_settings(view: Mapping[str, Any]) -> bool:
+    """Whether a view is of a pool that keeps its setting. A copy under another name does not count."""
+    spec, status = view["spec"], view.get("status") or {}
+    return view_settings.HASH in status and view["metadata"]["name"] == view_name(
+        spec["driver"], spec["pool"]
+    )
 
 
 def _timeless(status: Mapping[str, Any]) -> dict[str, Any]:

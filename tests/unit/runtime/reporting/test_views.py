@@ -51,7 +51,8 @@ class Server:
 
 
 def view_body(pool: str, status: Any = None) -> dict[str, Any]:
-    return {"spec": {"driver": DRIVER, "pool": pool}, "status": status}
+    metadata = {"name": view_name(DRIVER, pool)}
+    return {"metadata": metadata, "spec": {"driver": DRIVER, "pool": pool}, "status": status}
 
 
 class Lead:
@@ -159,6 +160,78 @@ async def test_views_of_many_pools_do_not_block_the_control_loop(monkeypatch: py
         views.show_pools(map(pool_id, POOLS), map(locks, POOLS))
         await until(lambda: len(seen) == len(POOLS))
     assert len(set(seen)) == len(POOLS)
+
+
+def keeping(pool, subnet="a", retention=1.0):
+    device = DeviceLock("eth1", DeviceState.CLEAN, (), (), (), last_setting=(("subnet", subnet),))
+    devices = (dataclasses.replace(device, retention=retention),)
+    return dataclasses.replace(locks(pool), devices=devices, extractors_hash="hash")
+
+
+async def show(views, table):
+    views.show_pools([pool_id(table.pool)], [table])
+    await asyncio.sleep(0.05)
+
+
+class Restorer:
+    def __init__(self):
+        self.pools, self.ends = [], []
+
+    async def restore(self, views):
+        self.pools += (pools := [view["spec"]["pool"] for view in views])
+        return list(map(pool_id, pools))
+
+    def end(self, problem=""):
+        self.ends.append(problem)
+
+
+async def test_last_settings_are_restored_once_and_before_any_write():
+    """The first list fails, so the state that waits to be written is from before the restore."""
+    server, restorer = Server(kept=keeping("kept"), plain=locks("plain"), copy=keeping("copy")), Restorer()
+    server.views["copy"]["metadata"]["name"] = "another"
+
+    def fail():
+        server.between = lambda: None
+        raise errors.ApiError(403, "Forbidden", "no")
+
+    server.between = fail
+    async with running(server, Lead()) as views:
+        views.lead(map(pool_id, server.views), restorer)
+        await show(views, locks("kept"))
+        views.lead(map(pool_id, server.views))  # as after an audit
+        await show(views, keeping("kept"))
+    assert (restorer.pools, restorer.ends) == (["kept"], ["403 Forbidden: no", ""])
+    assert server.asked == [("GET", "")] * 2
+
+
+async def test_only_another_last_setting_causes_a_write():
+    server = Server(kept=keeping("kept"))
+    async with running(server, Lead()) as views:
+        views.lead([pool_id("kept")])
+        await show(views, keeping("kept", retention=2.0))
+        assert server.asked == [("GET", "")]
+        await show(views, keeping("kept", "b", retention=3.0))
+    assert server.asked[1:] == [("PATCH", "kept")]
+    assert server.views["kept"]["status"]["devices"][0]["retention"] == 3.0
+
+
+@pytest.mark.parametrize(
+    ("changes", "stays"),
+    [
+        ({"reason": "Incomplete"}, True),
+        ({"reason": "Incomplete", "extractors_hash": "new"}, False),
+        ({}, False),
+    ],
+)
+async def test_the_view_of_an_incomplete_pool_keeps_its_last_settings(changes, stays):
+    server = Server(kept=keeping("kept"))
+    async with running(server, Lead()) as views:
+        views.lead([pool_id("kept")])
+        for _ in range(2):
+            await show(views, dataclasses.replace(keeping("kept"), devices=(), **changes))
+    row = {"name": "eth1", "state": "Unknown", "lastSetting": {"subnet": "a"}, "retention": 1.0}
+    assert server.views["kept"]["status"]["devices"] == [row] * stays
+    assert server.asked[1:] == [("PATCH", "kept")]
 
 
 def holder(number: int) -> Holder:

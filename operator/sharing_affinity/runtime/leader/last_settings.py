@@ -1,0 +1,61 @@
+"""Gives a new leader's engine the last settings that the SharingAffinityPools have stored.
+
+`Views` lists these objects anyway, and passes each page here. A last setting is only a hint, so the leader
+waits for it only briefly. What arrives later still counts for later decisions.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
+from typing import Any, Final
+
+import structlog
+
+from sharing_affinity.engine import Applied, Changes, Engine, PoolId
+from sharing_affinity.runtime.reporting.reporter import Reporting
+from sharing_affinity.runtime.writes.lost_writes import Ask
+
+PATIENCE: Final = 3.0
+"""Maximum seconds for which the first decision waits."""
+STEP: Final = 100
+"""Views that the engine gets at once."""
+
+log = structlog.get_logger("take-over")
+
+
+class LastSettings:
+    """The last settings of one term."""
+
+    def __init__(self, ask: Ask, reporting: Reporting) -> None:
+        self._ask, self._reporting = ask, reporting
+        self._ended = asyncio.Event()
+        self._problem = ""
+
+    async def restore(self, views: Sequence[Mapping[str, Any]]) -> frozenset[PoolId]:
+        """Pass views to the engine. Returns the pools that have changed, and will be shown again."""
+        pools: frozenset[PoolId] = frozenset()
+        for start in range(0, len(views), STEP):
+            pools |= await self._ask(partial(_observe, views[start : start + STEP]))
+        self._reporting.changed(Changes(pools=pools))
+        return pools
+
+    def end(self, problem: str = "") -> None:
+        """End the wait, because all views are read, or the list has failed."""
+        self._problem = problem
+        self._ended.set()
+
+    async def wait(self) -> None:
+        """Wait until the views are read, but not for long."""
+        try:
+            async with asyncio.timeout(PATIENCE):
+                await self._ended.wait()
+        except TimeoutError:
+            self._problem = f"the list takes more than {PATIENCE:g} s"
+        if self._problem:
+            log.warning("clean devices are cold until SharingAffinityPools are read", problem=self._problem)
+
+
+def _observe(views: Iterable[Mapping[str, Any]], engine: Engine) -> frozenset[PoolId]:
+    return frozenset(pool for view in views for pool in engine.observe(Applied(view)).pools)

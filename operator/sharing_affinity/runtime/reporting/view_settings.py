@@ -1,0 +1,49 @@
+"""How the last settings of devices affect the writes of a SharingAffinityPool. All functions are pure."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any, Final
+
+from sharing_affinity.engine import DeviceState
+from sharing_affinity.runtime.reporting.statuses import DEVICES, ROOM
+
+HASH: Final = "extractorsHash"
+"""The field that a status has if its pool keeps its setting."""
+_OF_DEVICE: Final = ("lastSetting", "retention")
+
+
+def is_same(stored: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
+    """Whether a status needs no write. A retention alone causes none: it changes with each pod that ends, and
+    differs between replicas."""
+    if HASH not in status or HASH not in stored:
+        return stored == status
+    return _without_of_devices(stored, "retention") == _without_of_devices(status, "retention")
+
+
+def without(status: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the status as the custom resource definition of version 0.3.0 accepts it."""
+    return _without(_without_of_devices(status, *_OF_DEVICE), HASH)
+
+
+def with_unpublished(status: dict[str, Any], stored: Mapping[str, Any]) -> dict[str, Any]:
+    """Keep the stored last settings of the devices that an incomplete pool lacks, for the next leader."""
+    if HASH not in status or stored.get(HASH) != status[HASH]:
+        return status
+    listed = {device["name"] for device in status["devices"]}
+    devices = status["devices"] + [
+        {"name": one["name"], "state": DeviceState.UNKNOWN.value, **{key: one[key] for key in _OF_DEVICE}}
+        for one in stored.get("devices") or ()
+        if one["name"] not in listed and all(key in one for key in _OF_DEVICE)
+    ]
+    fits = len(devices) <= DEVICES and len(json.dumps(devices)) <= ROOM
+    return {**status, "devices": devices} if fits else status
+
+
+def _without_of_devices(status: Mapping[str, Any], *keys: str) -> dict[str, Any]:
+    return {**status, "devices": [_without(device, *keys) for device in status.get("devices") or ()]}
+
+
+def _without(fields: Mapping[str, Any], *keys: str) -> dict[str, Any]:
+    return {key: value for key, value in fields.items() if key not in keys}
