@@ -30,6 +30,7 @@ BOUNDED = {
     "result": "reasons of decisions",
     "reason": "reasons of decisions",
     "outcome": "how a write, or a claim on a node, ended",
+    "start": "warm or cold",
     "verdict": "allowed or refused",
     "driver": "the driver's own name on the driver; a bounded number of names on the operator",
     "group": "node groups, which only administrators create",

@@ -65,6 +65,12 @@ class Metrics:
         self.mixed_devices = self._gauge(
             "mixed_devices", "Devices that claims with different keys share (expected: 0)."
         )
+        self._device_starts = self._counter(
+            "device_starts",
+            "Allocations of clean devices that keep their setting, by start: warm if the device already had "
+            "the claim's setting, else cold.",
+            "start",
+        )
         self.closed_devices = self._gauge("closed_devices", "Devices that are closed for a waiting pod.")
         self.closings = self._counter("closings", "Devices that were closed for a waiting pod.")
         self.reopenings = self._counter(
@@ -176,6 +182,8 @@ class Metrics:
             self._planner_errors.labels(planner.value)
         for kind in FEEDS:
             self.refused_objects.labels(kind.kind)
+        for start in ("warm", "cold"):
+            self._device_starts.labels(start)
         self.show_parked(Counter())
 
     def _gauge(self, name: str, text: str, *labels: str) -> Gauge:
@@ -201,6 +209,11 @@ class Metrics:
         """Count the devices that a decision excluded, by the two reasons of the KEP."""
         self.lock_conflicts.inc(excluded.conflicts)
         self.no_keys.inc(excluded.no_keys)
+
+    def count_starts(self, *, warm: int, cold: int) -> None:
+        """Count the warm and cold starts of a stored allocation."""
+        self._device_starts.labels("warm").inc(warm)
+        self._device_starts.labels("cold").inc(cold)
 
     def show_parked(self, numbers: Counter[Reason]) -> None:
         """Set the number of refused pods by reason."""

@@ -160,6 +160,8 @@ class ClaimWrites:
             self._metrics.write_seconds.observe(self._clock() - started)
             if result.outcome is not Outcome.WRITTEN:
                 self._failed(placed, write, result, decision)
+            elif write.warm or write.cold:
+                self._metrics.count_starts(warm=write.warm, cold=write.cold)
         await self._ask(lambda engine: _end(engine, placed.writes, results))
         for uid, future in written.items():
             if self._written.get(uid) is future:

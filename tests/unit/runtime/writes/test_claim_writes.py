@@ -10,13 +10,17 @@ from typing import Any
 import pytest
 from harness import objects as o
 from harness.background import in_background
+from harness.capacity import samples
 from harness.controllers import Lead, controller, until
+from harness.stored_settings import keeping, use
+from harness.worlds import World
 
 from sharing_affinity.engine import Applied, ClaimWrite, Decision, Engine, Options, PodKey
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.kinds import FEEDS, PODS
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.kube.reflector import Removal, Upsert
+from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.writes.writer import Result
 
 
@@ -78,6 +82,24 @@ async def test_a_pod_is_tried_again_if_its_write_fails() -> None:
         writer.end("claim", Outcome.CONFLICT)
 
         await until(lambda: writer.asked == ["claim", "claim"])
+
+
+async def test_each_start_counts_once_if_one_write_of_a_pod_is_repeated():
+    writer, metrics = Writer(), Metrics()
+    world = World(*keeping("node-a"))
+    use(world, "node-a/eth1", "A")
+    world.show(o.claim("warm", "A"), o.claim("cold", "B"), o.claim("joins", "A"))
+    world.show(o.pod("pod", ["warm", "cold", "joins"]))
+    tested = controller(world.engine, writer=writer, lead=Lead(leading=True), metrics=metrics)
+    async with in_background(tested.run()):
+        await until(lambda: len(writer.asked) == 3)
+        for name in writer.asked:
+            writer.end(name, Outcome.CONFLICT if name == "cold" else Outcome.WRITTEN)
+        await until(lambda: writer.asked[3:] == ["cold"])
+        assert samples(metrics, "device_starts_total") == {("warm",): 1, ("cold",): 0}
+        writer.end("cold", Outcome.WRITTEN)
+        await until(lambda: not tested.writes.busy)
+    assert samples(metrics, "device_starts_total") == {("warm",): 1, ("cold",): 1}
 
 
 async def test_a_pod_deleted_during_a_failed_write_is_forgotten() -> None:
