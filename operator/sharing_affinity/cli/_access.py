@@ -23,6 +23,7 @@ T = TypeVar("T")
 _MEANS: Final = {
     "Node": "nodes are those that slices name; their labels, taints and free resources are not considered",
     "SharingAffinityNodeGroup": "nodes that an autoscaler could add are not considered",
+    "SharingAffinityPool": "the last settings of clean devices are not known",
     "PersistentVolume": "the node affinity of volumes is not considered",
     "PersistentVolumeClaim": "the node affinity of volumes is not considered",
     "StorageClass": "unbound volumes are not considered",

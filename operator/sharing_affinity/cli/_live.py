@@ -12,7 +12,7 @@ from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.inspection import kueue, leadership, offline, partial_view, workloads
+from sharing_affinity.inspection import kueue, last_settings, leadership, offline, partial_view, workloads
 from sharing_affinity.inspection.offline import Simulation
 from sharing_affinity.runtime.kube import kinds, snapshot
 from sharing_affinity.runtime.kube.client import Client
@@ -42,6 +42,8 @@ async def load(
         spec.get("nodeName") or spec.get("allNodes") for spec in slices
     ):
         unseen.add(kinds.SLICES.kind)  # only the labels of nodes say where these devices are
+    if partial_view.can_decide(unseen):
+        sight = await last_settings.add(client, sight)
     learnt = leader.options if leader else None
     if leader and learnt and not leader.leads:
         learnt = replace(learnt, fence_settle=0.0)  # nobody waits for a taint

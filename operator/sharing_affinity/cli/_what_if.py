@@ -15,7 +15,7 @@ from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.workloads.reader import lineage_of
-from sharing_affinity.inspection import leadership, offline, partial_view
+from sharing_affinity.inspection import last_settings, leadership, offline, partial_view
 from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
 from sharing_affinity.manifests.inventory import identity_of
@@ -63,6 +63,7 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     _access.require(sight.unseen, {*partial_view.FOR_DEVICES, kinds.NODES.kind}, _access.ADMIN_ROLE)
     if leader is None and args.lease != "":
         raise CommandError(leadership.UNREAD, NO_ACCESS)
+    sight = await last_settings.add(client, sight)
     stored, unseen = sight.objects, list(sight.unseen)
     further = [
         *kinds.ADVISORY,

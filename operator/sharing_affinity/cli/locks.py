@@ -10,7 +10,7 @@ import argparse
 import contextlib
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from sharing_affinity.command_errors import GOOD, CommandError, suggestion
@@ -36,9 +36,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser = subparsers.add_parser(
         "locks",
         help="show which devices are locked, and by whom",
-        description="Show each device of each affinity pool: its lock, free capacity, claims, holders that "
-        "never started or do not end, and whom it is reserved for. The locks are derived from the "
-        "claims; no operator has to run.",
+        description="Show each device of each affinity pool: its lock or last setting, free capacity, "
+        "claims, holders that never started or do not end, and whom it is reserved for. The locks are "
+        "derived from the claims; no operator has to run.",
         epilog=_EPILOG,
     )
     add = parser.add_argument
@@ -90,7 +90,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
 
     from sharing_affinity.cli import _access, _lock_pods
     from sharing_affinity.engine import Applied, Engine
-    from sharing_affinity.inspection import leadership
+    from sharing_affinity.inspection import last_settings, leadership
     from sharing_affinity.runtime.kube import snapshot
 
     options = await leadership.options(client, args.lease)
@@ -100,6 +100,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     namespace = args.namespace or await client.login.namespace()
     sight = await snapshot.look(client, snapshot.LOCK_KINDS, namespace)
     _access.require(sight.unseen, [kind.kind for kind in snapshot.LOCK_KINDS])
+    sight = await last_settings.add(client, sight)
     for raw in sight.objects:
         engine.observe(Applied(raw), time.time())
     snapshot.settle(engine)
@@ -115,7 +116,14 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
             content := [as_json(pool, pods.unstarted, pods.reserved, pods.stuck) for pool in wanted]
         ) != shown:
             shown = content
-            show(table, pods.unseen, args, pods.unstarted, pods.reserved, pods.stuck)
+            show(
+                table,
+                [*_access.as_json(sight), *pods.unseen],
+                args,
+                pods.unstarted,
+                pods.reserved,
+                pods.stuck,
+            )
 
     async def follow_locks() -> None:
         nonlocal locks
@@ -124,7 +132,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
             show_changes()
 
     show_changes()
-    _access.warn(pods.unseen)
+    _access.warn([*_access.as_json(sight), *pods.unseen])
     if args.watch:
         await asyncio.gather(follow_locks(), pods.follow(show_changes, args.lease))
 
@@ -159,10 +167,17 @@ def show(
     if args.watch:
         print(time.strftime("%H:%M:%S"))
     wide = args.output == "wide"
-    columns = ("POOL", "DEVICE", "STATE", "LOCK", "FREE", "HOLDERS", "CLAIMS")
+    settings = {"LOCK": "lock"}
+    if any(device.last_setting for locks in wanted for device in locks.devices):
+        settings["LAST SETTING"] = "lastSetting"
+    columns = ("POOL", "DEVICE", "STATE", *settings, "FREE", "HOLDERS", "CLAIMS")
     # Most drivers name their pools after the node.
     by_driver = wide or len({pool["driver"] for pool in pools}) > 1
-    rows = [((pool["driver"],) if by_driver else ()) + row for pool in pools for row in _rows(pool, wide)]
+    rows = [
+        ((pool["driver"],) if by_driver else ()) + row
+        for pool in pools
+        for row in _rows(pool, wide, settings.values())
+    ]
     if rows:
         formats.table("", (("DRIVER",) if by_driver else ()) + columns, rows)
     else:
@@ -268,6 +283,7 @@ def as_json(
                 "device": device.device,
                 "state": device.state.value,
                 "lock": dict(device.keys) if device.state.value == "Locked" else None,
+                **({"lastSetting": dict(device.last_setting)} if device.last_setting else {}),
                 "reason": device.reason,
                 **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                 **({"nodeDown": True} if device.node_down else {}),
@@ -296,7 +312,7 @@ def as_json(
     }
 
 
-def _rows(pool: Mapping[str, Any], wide: bool) -> Iterable[tuple[str, ...]]:
+def _rows(pool: Mapping[str, Any], wide: bool, settings: Collection[str]) -> Iterable[tuple[str, ...]]:
     from sharing_affinity.api import keys, quantity
     from sharing_affinity.cli._printing import plans
 
@@ -310,12 +326,12 @@ def _rows(pool: Mapping[str, Any], wide: bool) -> Iterable[tuple[str, ...]]:
         claims = [f"{holder['namespace']}/{holder['claim']}" for holder in device["holders"]]
         listed = len(claims) if wide else 4
         shown = ", ".join(claims[:listed]) + (f", and {len(claims) - listed} more" if claims[listed:] else "")
-        lock = " ".join(f"{key}={keys.shorten(value)}" for key, value in (device["lock"] or {}).items())
+        pairs = ((device.get(field) or {}).items() for field in settings)
         yield (
             pool["pool"],
             device["device"],
             plans.state(device),
-            lock,
+            *(" ".join(f"{key}={keys.shorten(value)}" for key, value in one) for one in pairs),
             ", ".join(free),
             str(len(claims)),
             shown,

@@ -183,14 +183,25 @@ def _show(simulation: Simulation, args: argparse.Namespace) -> None:
         ("CLAIM", "DEVICES"),
         ((f"{c['namespace']}/{c['name']}", _devices(c["allocation"])) for c in content["claims"]),
     )
-    formats.table(
-        "Devices",
-        ("DRIVER", "POOL", "DEVICE", "STATE", "LOCK"),
-        ((d["driver"], d["pool"], d["device"], plans.state(d), _lock(d["lock"])) for d in content["devices"]),
-    )
+    _show_devices(content["devices"])
+    if (starts := content.get("starts")) and any(starts.values()):
+        print(f"Changes of setting: {starts['cold']}. Warm starts: {starts['warm']}.\n")
     for key, decision in simulation.decisions.items():
         if isinstance(decision, Placed) and args.output == "wide":
             rankings.show("/".join(key), decision.node, decision.ranking)
+
+
+def _show_devices(devices: Sequence[Any]) -> None:
+    from sharing_affinity.cli._printing import formats, plans
+
+    settings = {"LOCK": "lock"}
+    if any("lastSetting" in device for device in devices):
+        settings["LAST SETTING"] = "lastSetting"
+    rows = (
+        (d["driver"], d["pool"], d["device"], plans.state(d), *(_lock(d.get(f)) for f in settings.values()))
+        for d in devices
+    )
+    formats.table("Devices", ("DRIVER", "POOL", "DEVICE", "STATE", *settings), rows)
 
 
 def _devices(allocation: Any) -> str:

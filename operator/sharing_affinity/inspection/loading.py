@@ -135,6 +135,7 @@ class _Loader:
         owned = {(claim.owner_pod, claim.pod_claim_name): claim.meta.name for claim in reversed(self._claims)}
         for pod in [controller_manager.admit(simulation, pod, owned) for pod in self._pods]:
             self._engine.take("Pod", pod, EPOCH)
+        self._restore_last_settings()
         self._engine.resume_plans(EPOCH)
         if apply:
             rollout_steps.begin(simulation, len(plans))
@@ -146,6 +147,12 @@ class _Loader:
         simulation.has_node_groups = any(key[0] == names.NODE_GROUP_KIND for key in inventory.objects)
         simulation.warnings += driver_names.misnamed(inventory.objects.values())
         return simulation
+
+    def _restore_last_settings(self) -> None:
+        for raw in self._inventory.pool_views:
+            self._engine.observe(Applied(raw), EPOCH)
+        if self._simulation.keeps_settings():
+            extract_all(self._engine)  # the first step of a rollout may release locks
 
     def _show_workloads(self, plans: list[workloads.Plan]) -> None:
         """Give the engine the workloads as their controllers leave them. No pod waits to become available."""

@@ -143,6 +143,7 @@ def settle(simulation: Simulation) -> None:
         for decided in engine.run_until_settled(now, _no_uuid):
             if isinstance(decision := decided.decision, Placed):
                 decisions[decided.pod], has_news = decision, True
+                simulation.starts.update(warm=decision.warm, cold=decision.cold)
                 _write(simulation, decision)
                 sharing = (simulation.users[write.namespace, write.name] for write in decision.writes)
                 schedule(set(chain.from_iterable(sharing)))

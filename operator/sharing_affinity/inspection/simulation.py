@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -98,6 +98,8 @@ class Simulation:
     """The pods that were read from a cluster, and are not in the files."""
     moves: list[JSON] = field(default_factory=list)
     """What repacking has done."""
+    starts: Counter[str] = field(default_factory=Counter)
+    """The warm and the cold starts of all decisions, also for pods that were moved later."""
     repacked: tuple[int, int] | None = None
     """The devices that repacking has freed under the cluster's leader, and the pods that it has moved."""
     in_topology: set[PodKey] = field(default_factory=set)
@@ -128,6 +130,10 @@ class Simulation:
         for entry in pod.claims:
             self.users.setdefault((pod.meta.namespace, entry.claim), []).append(pod.key)
 
+    def keeps_settings(self) -> bool:
+        """Whether any pool keeps its setting."""
+        return any(pool.keeps_setting for pool in self.engine.published()[1])
+
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""
         pods = {key: self._pod(key) for key in sorted(self.pods)}
@@ -138,6 +144,7 @@ class Simulation:
                 pods[plan.pod]["plan"] = preemption.plan_fields(plan)
                 for device in devices.keys() & plan.devices:
                     devices[device]["closedFor"] = preemption.pod_fields(plan.pod)
+        starts = {start: self.starts[start] for start in ("warm", "cold")}
         return {
             "pods": list(pods.values()),
             "claims": [
@@ -150,6 +157,7 @@ class Simulation:
             ],
             "devices": list(devices.values()),
             **({"moves": self.moves} if self.engine.options.repack else {}),
+            **({"starts": starts} if self.keeps_settings() else {}),
         }
 
     def _pod(self, key: PodKey) -> JSON:
@@ -205,6 +213,7 @@ def device_rows(engine: Engine) -> list[JSON]:
                     "device": device.device,
                     "state": state.value,
                     "lock": lock,
+                    **({"lastSetting": dict(device.last_setting)} if device.last_setting else {}),
                     **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                     **({"nodeDown": True} if device.node_down else {}),
                 }

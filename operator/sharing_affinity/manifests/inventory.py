@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
 
-from sharing_affinity.api import BadObject
+from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.reader import Reader, format_time, parse_time
 from sharing_affinity.manifests import applying, kinds, naming, node_conditions
 from sharing_affinity.manifests.documents import JSON, NAMESPACED, Document, InputError, check_version
@@ -46,8 +46,14 @@ class Inventory:
         self.is_cluster = stored is not None
         self.unlisted = unlisted
         self._namespace = namespace
-        for raw in stored or ():
-            self.objects[identity_of(raw)] = Document(raw)
+        documents, stored = list(documents), list(stored or ())
+        # Only a status has last settings, and applying a file does not change a status.
+        found = stored if self.is_cluster else (document.raw for document in documents)
+        self.pool_views = [raw for raw in found if raw["kind"] == names.POOL_KIND]
+        """The SharingAffinityPools. They are only hints, so they are not checked, and not in ``objects``."""
+        for raw in stored:
+            if raw["kind"] != names.POOL_KIND:
+                self.objects[identity_of(raw)] = Document(raw)
         self._now = format_time(self.later())
         for document in kinds.select(documents, self.notes, placing=True):
             with self.checking(document):

@@ -40,11 +40,12 @@ _WITHOUT_BEARING: Final = frozenset(
     FlowSchema GRPCRoute Gateway GatewayClass HTTPRoute IPAddress Ingress IngressClass
     Issuer Lease MutatingWebhookConfiguration NetworkAttachmentDefinition NetworkPolicy
     PodMonitor PodTemplate PriorityLevelConfiguration PrometheusRule ResourcePoolStatusRequest Role
-    RoleBinding Secret ServiceAccount ServiceCIDR ServiceMonitor SharingAffinityPool ValidatingAdmissionPolicy
+    RoleBinding Secret ServiceAccount ServiceCIDR ServiceMonitor ValidatingAdmissionPolicy
     ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration VolumeAttributesClass VolumeSnapshot
     VolumeSnapshotClass Workload
     """.split()  # noqa: SIM905
 )
+_UNCHECKED: Final = _WITHOUT_BEARING | {names.POOL_KIND}
 _NOT_PLAYED: Final = {
     "CronJob": "left out; to place its pods, add a Job with the spec of its jobTemplate",
     "ReplicationController": "left out; to place its pods, write it as a ReplicaSet",
@@ -70,7 +71,7 @@ def select(documents: Iterable[Document], notes: Notes, *, placing: bool = False
         elif kind in _NOT_PLAYED:
             if placing:
                 notes.add(document, "", _NOT_PLAYED[kind])
-        elif kind not in _WITHOUT_BEARING:
+        elif kind not in _UNCHECKED:
             path, hint = _mistake(kind, version)
             if hint or placing:
                 unknown = f"unknown kind {kind}" + (f" of {version}" if version else "")
@@ -109,7 +110,7 @@ def _mistake(kind: str, version: str) -> tuple[str, str]:
         return "kind", ""
     if kind in VERSIONS:
         return "apiVersion", f'; did you mean "{VERSIONS[kind]}"?'
-    known = sorted({*VERSIONS, *_WITHOUT_BEARING, *_NOT_PLAYED})
+    known = sorted({*VERSIONS, *_UNCHECKED, *_NOT_PLAYED})
     return "kind", suggestion(next((one for one in known if one.lower() == kind.lower()), kind), known)
 
 

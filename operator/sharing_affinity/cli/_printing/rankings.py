@@ -27,6 +27,8 @@ def show(pod: str, node: str, ranking: Ranking) -> None:
         return
     rows = [(plugin, *(str(n.scores[plugin]) for n in nodes)) for plugin in nodes[0].scores]
     rows += [("total", *(str(n.total) for n in nodes)), ("new locks", *(str(n.new_locks) for n in nodes))]
+    if any(n.cold for n in ranking.nodes):
+        rows.append(("cold starts", *(str(n.cold) for n in nodes)))
     if wastes := [n.waste for n in nodes if n.waste is not None]:
         rows += [(title, *(f"{getattr(w, part):z.3f}" for w in wastes)) for title, part in _WASTE]
     more = f" ({_SHOWN} of {len(ranking.nodes)} nodes)" if len(ranking.nodes) > _SHOWN else ""
