@@ -3350,6 +3350,71 @@ data:
               "sort": "desc"
             }
           }
+        },
+        {
+          "id": 44,
+          "type": "row",
+          "title": "Devices that keep their setting",
+          "collapsed": false,
+          "gridPos": {
+            "x": 0,
+            "y": 92,
+            "w": 24,
+            "h": 1
+          },
+          "panels": []
+        },
+        {
+          "id": 45,
+          "type": "timeseries",
+          "title": "Warm and cold starts",
+          "description": "Clean devices that were allocated, in pools with keepsSetting. Warm: the device already had the claim's setting. Cold: it had to change its setting.",
+          "gridPos": {
+            "x": 0,
+            "y": 93,
+            "w": 24,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "60 * sum by (start) (rate(sharing_affinity_device_starts_total[$__rate_interval]))",
+              "legendFormat": "{{ "{{" }}start}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "suffix:/min",
+              "custom": {
+                "fillOpacity": 10,
+                "lineWidth": 1,
+                "showPoints": "never",
+                "axisSoftMax": 1
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
         }
       ]
     }
