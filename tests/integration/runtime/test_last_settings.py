@@ -132,6 +132,11 @@ def test_commands_show_and_use_last_settings(pool, site, kubeconfig, tmp_path):
             assert ("cannot list SharingAffinityPools" not in done.stderr) is known
         assert json.loads(explained.stdout)["devices"][0]["device"] == device
         assert json.loads(simulated.stdout)["starts"] == {"warm": int(known), "cold": int(not known)}
+    dump = tmp_path / "dump.yaml"
+    kinds = "nodes,deviceclasses,resourceslices,sas,sap,pods,resourceclaims"
+    dump.write_text(site.cluster.kubectl("get", kinds, "--all-namespaces", "-o", "yaml"))
+    from_dump = command(admin, "explain", "pod", "waiting", "-n", site.namespace, "-f", dump, "-o", "json")
+    assert json.loads(from_dump.stdout)["devices"][0]["device"] == "eth3"
     told = command(tenant, "explain", "pod", "waiting", "-n", site.namespace, "-o", "wide")
     assert "waiting" in told.stdout
     assert "subnet=" not in told.stdout
