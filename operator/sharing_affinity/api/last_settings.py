@@ -65,7 +65,8 @@ def read_stored_settings(raw: object) -> StoredSettings | None:
                 device = Reader.document_of(entry, "device")
                 name, retention = device.text("name"), entry.get("retention", 0)
                 keys = key_map(device.text_map("lock") or device.text_map("lastSetting"))
-                if isinstance(retention, int | float) and 0 <= retention < _MAX_RETENTION:
+                is_number = isinstance(retention, int | float) and 0 <= retention < _MAX_RETENTION
+                if is_number and all(value for _, value in keys):
                     devices[name] = LastSetting(float(retention), setting_of(keys))
                     locked.update([name] if device.has("lock") else ())
         return StoredSettings(pool, extractors, devices, locked)

@@ -1,6 +1,6 @@
 """Says whether a pod has to leave room for larger ones, which need more devices of one node.
 
-Pods that run or wait now stand for those to come. Room is *scarce* for a size of pod
+Pods that run or wait now stand for those to come. Room is *short* for a size of pod
 
 * that needs over half of a node: while no more than two nodes have room for each pod of at least that size;
 * that needs less: while no more than two nodes have room at all.
@@ -24,8 +24,8 @@ class Room:
     def __init__(self, state: ClusterState, drivers: Collection[str], size: int) -> None:
         self._state, self._drivers, self._size = state, drivers, size
         state.fill.refresh()
-        self.scarce = max(map(self._scarce_size, drivers))
-        """The largest size of pod for which room is scarce, or 0."""
+        self.short_for = max(map(self._short_for, drivers))
+        """The largest size of pod for which room is short, or 0."""
 
     def of(self, node: str) -> tuple[int, bool]:
         """The number of a node's devices, and whether all are clean."""
@@ -43,7 +43,7 @@ class Room:
         types = self._state.fill.whole.items()
         return sum(len(names) for one, names in types if one.driver == driver and one.devices >= size)
 
-    def _scarce_size(self, driver: str) -> int:
+    def _short_for(self, driver: str) -> int:
         state, pods = self._state, Counter[int]()
         if not (counts := state.large_pods.counts()):
             return 0

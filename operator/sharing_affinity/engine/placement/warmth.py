@@ -6,7 +6,7 @@ cold starts. Among equals, the best one replaces the setting with the least rete
 spare copies of a setting age.
 
 That scatters pods, and larger ones need whole nodes. So a cold start takes the last whole node only if it has
-to. While :mod:`room` is scarce, :mod:`waste` decides instead, with two additions: a warm device is worth a
+to. While :mod:`room` is short, :mod:`waste` decides instead, with two additions: a warm device is worth a
 little, except on a whole node, and a node that is large enough for the larger pods costs a little more.
 """
 
@@ -100,7 +100,7 @@ class Warmth:
             index = way.matches[0].where.clean_settings
             for driver, keys in sorted(self._settings[id(way)]):
                 found.append((self._nodes_of(index.warm(driver, keys)), supply))
-                if not self._room.scarce:
+                if not self._room.short_for:
                     found.append((self._nodes_of(index.coldest(driver)), supply))
         return found
 
@@ -176,10 +176,10 @@ class Warmth:
     def _cost(self, node: Node, warm: Sequence[float], cold: Sequence[float]) -> Cost:
         if not warm and not cold:
             return NOTHING
-        if scarce := self._room.scarce:
+        if larger := self._room.short_for:
             size, is_whole = self._room.of(node.meta.name)
-            share = 0 if is_whole and size >= scarce else len(warm) / (len(warm) + len(cold))
-            return Cost(waste=_LARGE_NODE * (size >= scarce) - _WARM * share)
+            share = 0 if is_whole and size >= larger else len(warm) / (len(warm) + len(cold))
+            return Cost(waste=_LARGE_NODE * (size >= larger) - _WARM * share)
         if not cold:
             return Cost(0, min(warm))
         return Cost(len(cold), inf if self._room.is_last(node.meta.name) else max(cold))

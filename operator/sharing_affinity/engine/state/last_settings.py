@@ -92,6 +92,9 @@ class LastSettings:
         if known.extractors_hash != stored.extractors_hash:
             return False
         missing = {n: last for n, last in stored.devices.items() if n not in known.devices and last != UNUSED}
+        if pool.complete:
+            names = [extractor.name for extractor in pool.extractors]
+            missing = {n: last for n, last in missing.items() if [key for key, _ in last.keys] in ([], names)}
         # The floor is not stored. One that is too high only favours the settings that come next.
         lowest = min((last.retention for last in missing.values()), default=0.0)
         self._floors[pool.driver] = max(self._floors.get(pool.driver, 0.0), lowest - 1)

@@ -197,7 +197,7 @@ def test_a_cold_start_leaves_the_last_whole_node():
 @pytest.mark.parametrize(
     "claim", [{"count": 4}, {"allocationMode": "All"}, None], ids=["count", "all", "claims"]
 )
-def test_a_warm_start_leaves_whole_nodes_that_are_scarce(claim, options):
+def test_a_warm_start_leaves_whole_nodes_while_room_is_short(claim, options):
     w = seasoned(4, each=4, exclusive=True, **options)
     w.start("s0-0")
     w.show(*[o.claim(f"part-{index}", "big") for index in range(3)])
@@ -210,7 +210,7 @@ def test_a_warm_start_leaves_whole_nodes_that_are_scarce(claim, options):
     assert w.use("s1-2") == "n001/d2"
 
 
-def test_whole_nodes_are_not_scarce_while_there_are_more_than_two_for_each_larger_pod():
+def test_room_is_not_short_with_more_than_two_whole_nodes_for_each_larger_pod():
     w = seasoned(5, each=4)
     w.start("s0-0")
     w.start("big", on="n004", count=4)
@@ -233,7 +233,7 @@ def test_pods_of_one_size_do_not_restrain_each_other():
     assert [w.start(subnet, count=4)[:4] for subnet in "CDBA"] == ["n002", "n003", "n001", "n000"]
 
 
-def test_while_large_nodes_are_scarce_a_pod_takes_a_small_one():
+def test_while_room_is_short_a_pod_takes_a_small_node():
     w = Warm(3, each=4)
     for name in (f"small-{number}" for number in range(8)):
         w.show(o.node(name))

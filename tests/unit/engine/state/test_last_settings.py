@@ -173,6 +173,8 @@ def test_a_restart_beside_an_incomplete_pool_checks_the_extractors_later(extract
         {"lastSetting": "A"},
         {"lastSetting": {"subnet": 7}},
         {"lastSetting": None},
+        {"lastSetting": {"subnet": ""}},
+        {"lastSetting": {"subnet": "A", "vlan": "7"}},
         {"retention": "much"},
         {"retention": float("nan")},
         {"retention": 1e300},
