@@ -230,7 +230,8 @@ def _slices(arguments: argparse.Namespace) -> int:
         with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(sys.stderr):
             created = create(kind, options, MockDevices(Path(folder), ""))
             profile = CheckedProfile(created, lambda _, text: mistakes.append(text))
-            pool = Pool(driver, node, "", tuple(profile.devices()), tuple(profile.extractors()))
+            devices, extractors = profile.devices(), profile.extractors()
+            pool = Pool(driver, node, "", devices, extractors, keeps_setting=created.keeps_setting)
     except MistakeError as error:
         return _command.fail(error, BAD_INPUT)
     except (OSError, RuntimeError) as error:

@@ -269,6 +269,7 @@ class Driver:
             devices=self._devices(),
             extractors=self._checked.extractors() if self.options.affinity else (),
             fenced=self.options.affinity,
+            keeps_setting=self.profile.keeps_setting,
         )
 
 

@@ -11,6 +11,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import structlog
+
 from .disk import Disk
 from .errors import HardwareError
 
@@ -54,6 +56,7 @@ class MockDevices:
         self.directory.mkdir(parents=True, exist_ok=True)
         registers = {"boot": self.boot_id, "values": dict(values)}
         self.disk.write(self._file(device), json.dumps(registers, sort_keys=True).encode())
+        structlog.get_logger("affinity_driver.hardware").info("programmed", device=device, keys=dict(values))
 
     def reset(self, device: str) -> None:
         self.disk.sweep_temporaries(self.directory, f"{device}.json.")

@@ -71,6 +71,8 @@ class Profile(ABC):
     """How long the mock takes to program a device."""
     survives_reboot: ClassVar[bool] = False
     """Whether a device stays programmed over a reboot."""
+    keeps_setting: ClassVar[bool] = False
+    """Whether a device stays programmed after ``release``. Pods then prefer the device with their keys."""
 
     def __init__(self, options: ProfileOptions, hardware: MockDevices) -> None:
         self.options = options
@@ -101,7 +103,7 @@ class Profile(ABC):
 
     @abstractmethod
     def release(self, device: str) -> None:
-        """Reset the device after its last claim. Raises HardwareError."""
+        """Clean up after the last claim; reset the device unless ``keeps_setting``. Raises HardwareError."""
 
     @abstractmethod
     def environment(self, share: Share) -> Mapping[str, str]:

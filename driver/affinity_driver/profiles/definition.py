@@ -14,7 +14,7 @@ class ProfileError(ValueError):
 
 
 def check_class(kind: type[Profile]) -> None:
-    """Raise ProfileError if the class lacks a method or its name."""
+    """Raise ProfileError if the class lacks a method or its name, or has a wrong attribute."""
     missing = [
         f"{method}() (is {found}() misspelt?)" if (found := _similar(kind, method, 0.7)) else f"{method}()"
         for method in sorted(kind.__abstractmethods__)
@@ -24,6 +24,8 @@ def check_class(kind: type[Profile]) -> None:
     name = getattr(kind, "name", None)
     if not isinstance(name, str) or not re.fullmatch(r"[\w.-]+", name):
         raise ProfileError(f'{kind.__name__} must set name to one word, such as name = "crypto"')
+    if not isinstance(kind.keeps_setting, bool):
+        raise ProfileError(f"{kind.__name__} must set keeps_setting to True or False")
 
 
 def driver_name(kind: type[Profile], chosen: str | None = None) -> str:

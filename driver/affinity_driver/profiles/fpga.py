@@ -1,7 +1,7 @@
 """An FPGA that pods share if they need the same bitstream.
 
 Unlike a NIC, it takes seconds to program. The bitstream stays loaded after the last claim, so that the next
-claim with the same bitstream does not wait.
+claim with the same bitstream does not wait. ``keeps_setting`` makes the operator send that claim here.
 
 A container gets the FPGA's device file, and a folder that belongs to its share. The device file is the
 node's /dev/zero under another name, so the mock needs no privileges.
@@ -36,6 +36,7 @@ class FpgaProfile(ShareProfile):
     default_slots: ClassVar[int] = 4
     program_seconds: ClassVar[float] = 3.0
     survives_reboot: ClassVar[bool] = True
+    keeps_setting: ClassVar[bool] = True
 
     def devices(self) -> Sequence[Device]:
         return [self._device(number) for number in range(self.options.devices)]

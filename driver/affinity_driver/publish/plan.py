@@ -6,6 +6,8 @@ but never SharingAffinitySlices, so a reader may have seen newer ones than exist
 
 SharingAffinitySlices are written first, so that readers know the extractors when the devices appear. In
 between, the pool is incomplete, and no device is allocated.
+
+``keepsSetting`` is the exception: it admits no claim, so it changes within a generation, and no pod waits.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,7 +18,7 @@ from affinity_driver.json_types import JsonObject
 from sharing_affinity.api import names
 
 from .compare import same
-from .slices import METADATA_SLICES, Member
+from .slices import KEEPS_SETTING, METADATA_SLICES, Member
 
 
 class Verb(StrEnum):
@@ -55,10 +57,15 @@ def plan(members: Sequence[Member], existing: Mapping[str, Sequence[JsonObject]]
     }
     wanted = {(member.collection, member.name) for member in members}
     newest = max((int(item["spec"]["pool"].get("generation", 0)) for item in seen.values()), default=0)
-    if seen.keys() == wanted and all(
-        _correct(member.with_generation(newest), seen[member.collection, member.name]) for member in members
-    ):
-        return Plan(newest, ())
+    if seen.keys() == wanted:
+        pairs = [(member.with_generation(newest), seen[member.collection, member.name]) for member in members]
+        if all(_correct(body, there) for body, there in pairs):
+            hints = (
+                Write(Verb.UPDATE, METADATA_SLICES, onto(there, body))
+                for body, there in pairs
+                if not same(body["spec"].get(KEEPS_SETTING), there["spec"].get(KEEPS_SETTING))
+            )
+            return Plan(newest, tuple(hints))
     writes = [Write(Verb.DELETE, key[0], item) for key, item in seen.items() if key not in wanted]
     for member in members:
         body = member.with_generation(newest + 1)
@@ -125,12 +132,12 @@ def immutable(item: JsonObject) -> tuple[object, ...]:
 
 
 def _correct(body: JsonObject, there: JsonObject) -> bool:
-    """Whether a slice is as wanted, and owned by the current Node object."""
+    """Whether a slice is as wanted apart from ``keepsSetting``, and owned by the current Node object."""
     owners, wanted = (
         {owner.get("uid") for owner in item["metadata"].get("ownerReferences") or ()}
         for item in (there, body)
     )
-    return owners == wanted and same(body["spec"], there["spec"])
+    return owners == wanted and same(*({**item["spec"], KEEPS_SETTING: None} for item in (body, there)))
 
 
 def _order(write: Write) -> tuple[bool, int, str]:

@@ -22,12 +22,14 @@ from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_ro
 from .compare import differences, gates_of
 from .loop import Loop
 from .plan import Verb, Write, fence_ages, has_open_devices, keep_fence_age, plan
-from .slices import METADATA_SLICES, RESOURCE_SLICES, Member, Pool, members, problems
+from .slices import KEEPS_SETTING, METADATA_SLICES, RESOURCE_SLICES, Member, Pool, members, problems
 
 MAX_MESSAGE = 4096
 MANY_FAILURES = 5
 CALM_RENEWALS, CALM_WINDOW, CALM_SECONDS = 6, 60.0, 15.0
 """After six renewals within a minute, wait 15 seconds before the next: every scheduler reads each of them."""
+RESEND_SECONDS = 60.0
+"""Seconds until a dropped ``keepsSetting`` is sent again, since the definition may have been upgraded."""
 
 
 @dataclass(eq=False)
@@ -55,7 +57,7 @@ class Publisher:
         self._settled_at: float | None = None
         self._rollout: Rollout | None = None
         self._extractors: tuple[Extractor, ...] | None = None
-        self._as_stored: dict[tuple[str, str], tuple[JsonObject, JsonObject]] = {}
+        self._as_stored: dict[tuple[str, str], tuple[JsonObject, JsonObject, float]] = {}
         self._dropped: dict[tuple[str, str], str] = {}
         self._renewals: deque[float] = deque(maxlen=CALM_RENEWALS)
         self._log = structlog.get_logger("affinity_driver.publish")
@@ -138,9 +140,11 @@ class Publisher:
 
     def _as_accepted(self, member: Member) -> Member:
         """The slice without the fields that the API server drops, to compare it with what is stored."""
-        sent, stored = self._as_stored.get((member.collection, member.name), (None, None))
+        sent, stored, when = self._as_stored.get((member.collection, member.name), (None, None, 0.0))
         if stored is None or sent != member.body["spec"]:
             return member
+        if KEEPS_SETTING in sent and time.monotonic() - when >= RESEND_SECONDS:
+            stored = {**stored, KEEPS_SETTING: sent[KEEPS_SETTING]}
         return replace(member, body={**member.body, "spec": stored})
 
     def _list(self, collection: str, pool: Pool) -> list[JsonObject]:
@@ -167,13 +171,16 @@ class Publisher:
         self._fenced_since.update(fence_ages([stored]))
         key = (write.collection, write.name)
         self._dropped.pop(key, None)
+        self._as_stored.pop(key, None)
         dropped = list(differences(body["spec"], stored.get("spec"), "spec"))
         if dropped:
             kept = {name: value for name, value in stored["spec"]["pool"].items() if name != "generation"}
-            self._as_stored[key] = (wanted.body["spec"], {**stored["spec"], "pool": kept})
+            self._as_stored[key] = (wanted.body["spec"], {**stored["spec"], "pool": kept}, time.monotonic())
             self.metrics.dropped_fields(write.collection, len(dropped))
             gates = gates_of(dropped)
             because = f"; feature gate {', '.join(gates)} seems to be off" if gates else ""
+            if f"spec.{KEEPS_SETTING}" in dropped:
+                because = "; upgrade the operator and its custom resource definitions"
             self._dropped[key] = (
                 f"{write.body['kind']} {write.name}: the API server dropped {', '.join(dropped[:5])}{because}"
             )

@@ -26,6 +26,7 @@ METADATA_SLICES = f"/apis/{names.API_VERSION}/{names.SLICE_PLURAL}"
 MAX_DEVICES, MAX_DEVICES_TAINTED = 128, 64
 """Devices in one ResourceSlice; fewer if any has taints or attributes with lists (resource/v1/types.go)."""
 MAX_NAME = 253
+KEEPS_SETTING = "keepsSetting"
 _LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 MAX_ATTRIBUTES = 32
 MAX_TAINTS = 16
@@ -42,6 +43,7 @@ class Pool:
     devices: tuple[Device, ...]
     extractors: tuple[Extractor, ...] = ()
     fenced: bool = True
+    keeps_setting: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,8 +64,9 @@ def members(pool: Pool) -> tuple[Member, ...]:
     size = MAX_DEVICES_TAINTED if pool.fenced or any(map(_limited, pool.devices)) else MAX_DEVICES
     ordered = [_device(device, pool.fenced) for device in sorted(pool.devices, key=lambda d: natural(d.name))]
     devices = [{"devices": part} for part in _chunks(ordered, size) or [[]]]
+    hint = {KEEPS_SETTING: True} if pool.keeps_setting else {}
     metadata = [
-        {"sharingAffinity": [extractor.as_json() for extractor in part]}
+        {**hint, "sharingAffinity": [extractor.as_json() for extractor in part]}
         for part in per_slice(pool.extractors)
     ]
     total = len(devices) + len(metadata)

@@ -27,6 +27,7 @@ def changed(folder, right, wrong):
         ("name: ClassVar", "nmae: ClassVar", "FpgaProfile must set name"),
         ('= "fpga"', '= "my fpga"', "FpgaProfile must set name to one word"),
         ("driver: ClassVar", "drive: ClassVar", "FpgaProfile must set driver"),
+        ("setting: ClassVar[bool] = True", 'setting = "no"', "must set keeps_setting to True or False"),
         ("def _device", "def __init__", "FpgaProfile.__init__() raised TypeError"),
         ("options.devices", "options.count", "FpgaProfile.devices() raised AttributeError at mine.py:"),
         ("return [Extractor", "[Extractor", "FpgaProfile.extractors() returned None"),

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from harness.driver_rig import Rig
 
-from affinity_driver.errors import ConfigError, IncompatibleError
+from affinity_driver.errors import ConfigError, HardwareError, IncompatibleError
 from affinity_driver.profiles import PROFILES, ProfileOptions
 from affinity_driver.state.prepared import Phase, PreparedClaim, Share
 
@@ -47,6 +48,28 @@ class TestFpga:
         rig.prepare(self.claim("1", "a"))
         rig.state.unprepare("1")
         assert rig.restart(boot="boot-2").programmed("fpga0") == {"bitstream": "a"}
+
+    def test_only_another_bitstream_is_loaded_again(self, tmp_path: Path) -> None:
+        """Neither admin access, a fault, a restart, a reboot nor another namespace costs a load."""
+        rig = Rig.make(tmp_path, profile="fpga")
+        rig.prepare(self.claim("1", "a"))
+        rig.state.unprepare("1")
+        admin = self.claim("2", "b")
+        rig.prepare(replace(admin, shares=(replace(admin.shares[0], admin=True),)))
+        rig.state.unprepare("2")
+        fault = rig.profile.hardware.directory / "fpga0.fault"
+        fault.write_text("too hot")
+        with pytest.raises(HardwareError):
+            rig.prepare(self.claim("3", "b"))
+        fault.unlink()
+        rig = rig.restart().restart(boot="boot-2")
+        loads: list[float] = []
+        rig.profile.hardware.sleep = loads.append
+        rig.prepare(replace(self.claim("4", "a"), namespace="other"))
+        assert loads == []
+        rig.state.unprepare("4")
+        rig.prepare(self.claim("5", "b"))
+        assert len(loads) == 1
 
     def test_interrupted_programming_leaves_nothing_loaded(self, tmp_path: Path) -> None:
         rig = Rig.make(tmp_path, profile="fpga")

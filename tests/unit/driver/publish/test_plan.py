@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -33,6 +34,22 @@ class TestPlan:
     def test_nothing_to_do(self) -> None:
         wanted = members(pool(100))
         assert plan(wanted, existing(wanted, 7)).writes == ()
+
+    @pytest.mark.parametrize("keeps", [True, False])
+    def test_keeps_setting_changes_within_a_generation(self, keeps: bool) -> None:
+        before, wanted = (members(replace(pool(100), keeps_setting=one)) for one in (not keeps, keeps))
+        todo = plan(wanted, existing(before, 7))
+        (write,) = todo.writes
+        assert (todo.generation, write.verb, write.collection) == (7, Verb.UPDATE, METADATA_SLICES)
+        assert write.body["spec"]["pool"]["generation"] == 7
+        assert write.body["spec"].get("keepsSetting", False) is keeps
+        assert plan(wanted, existing(wanted, 7)).writes == ()
+
+    def test_a_new_generation_has_keeps_setting_from_its_first_write(self) -> None:
+        before, wanted = (members(replace(pool(count), keeps_setting=True)) for count in (2, 3))
+        todo = plan(wanted, existing(before, 7))
+        assert todo.generation == 8
+        assert [write.body["spec"].get("keepsSetting") for write in todo.writes] == [True, None]
 
     def test_first_publication_is_generation_one_metadata_first(self) -> None:
         todo = plan(members(pool()), {})

@@ -47,6 +47,13 @@ def test_a_workload_is_placed_on_the_printed_pool(slices, cli):
     assert [device["lock"] for device in result["devices"]] == [{"bitstream": "ml-v1"}] * 3
 
 
+@pytest.mark.parametrize(("profile", "keeps"), [("fpga", True), ("nic", None)])
+def test_only_the_fpga_keeps_its_setting(slices, profile, keeps):
+    _, pool, _ = slices(f"--profile={profile}")
+    metadata, *_ = read([pool])
+    assert metadata.raw["spec"].get("keepsSetting") is keeps
+
+
 def test_a_large_pool_for_a_node_of_other_files(slices, cli):
     _, pool, _ = slices("--devices=65", "--pkey", "--node-name=n1", "--driver-name=own.example.com")
     *members, device_class = (document.raw for document in read([pool]))

@@ -1,0 +1,65 @@
+"""A driver that sets `keepsSetting` runs while the custom resource definitions are upgraded and restored."""
+
+from harness.nic import driver_options, pool_objects, publish_again, running
+
+from affinity_driver.publish import publisher
+from e2e import revisions
+from e2e.cluster import wait_for
+from e2e.product import DRIVER_NAMESPACES, ROOT, Product
+
+FPGA = "fpga.sharingaffinity.dev"
+NODE = "node-a"
+
+
+def test_the_field_follows_the_definition_within_one_generation(
+    own_control_plane, root, tmp_path, monkeypatch
+):
+    cluster, old = own_control_plane, revisions.extract("3222afc2", tmp_path)
+    cluster.kubectl("delete", "-k", str(ROOT / "crds"))
+    cluster.apply(*sorted(old.glob("crds/sharingaffinity.dev_*.yaml")))
+    Product(cluster).install("driver-fpga")
+    cluster.add_node(NODE)
+    kubeconfig = cluster.service_account_kubeconfig(DRIVER_NAMESPACES["fpga"], "affinity-driver-fpga", NODE)
+    monkeypatch.setattr(publisher, "RESEND_SECONDS", float("inf"))
+    monkeypatch.setattr(publisher, "CALM_WINDOW", 0.0)
+
+    def published():
+        (devices,), (metadata,) = pool_objects(cluster, NODE, FPGA)
+        assert devices["spec"]["pool"]["generation"] == metadata["spec"]["pool"]["generation"] == 1
+        (condition,) = metadata["status"]["conditions"]
+        return metadata["spec"].get("keepsSetting"), condition["reason"]
+
+    def after_a_pass():
+        publish_again(made.driver)
+        return published()
+
+    def is_quiet():
+        publish_again(made.driver)
+        writes = ("affinity_driver_slice_writes_total", {"driver": FPGA})
+        before = made.driver.metrics.registry.get_sample_value(*writes)
+        publish_again(made.driver)
+        return made.driver.metrics.registry.get_sample_value(*writes) == before
+
+    with running(driver_options(root, NODE, profile="fpga"), kubeconfig) as made:
+        wait_for("the pool", lambda: all(pool_objects(cluster, NODE, FPGA)))
+        assert after_a_pass() == (None, "DroppedFields")
+        assert is_quiet()
+        events = cluster.kubectl("get", "events", "--field-selector=reason=DroppedFields")
+        assert "dropped spec.keepsSetting; upgrade the operator" in events
+
+        # Neither a restart nor another attempt changes an object, so no watch wakes the driver.
+        before = pool_objects(cluster, NODE, FPGA)
+        made.restart()
+        assert is_quiet()
+        monkeypatch.setattr(publisher, "RESEND_SECONDS", 0.0)
+        assert not is_quiet()
+        assert pool_objects(cluster, NODE, FPGA) == before
+
+        cluster.apply(*sorted(ROOT.glob("crds/sharingaffinity.dev_*.yaml")))
+        wait_for("the field", lambda: after_a_pass() == (True, "AsWanted"))
+        monkeypatch.setattr(publisher, "RESEND_SECONDS", float("inf"))
+        assert is_quiet()
+
+        cluster.apply(*sorted(old.glob("crds/sharingaffinity.dev_*.yaml")))
+        wait_for("the report", lambda: after_a_pass() == (None, "DroppedFields"))
+        assert is_quiet()
