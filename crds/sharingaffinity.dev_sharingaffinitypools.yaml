@@ -202,6 +202,7 @@ spec:
                       lastSetting:
                         description: The keys of a clean device's last lock, if the pool keeps its setting.
                         type: object
+                        x-kubernetes-map-type: atomic
                         maxProperties: 256
                         additionalProperties:
                           type: string
