@@ -781,6 +781,7 @@ spec:
                       description: The keys of a clean device's last lock, if the pool keeps its setting.
                       maxProperties: 256
                       type: object
+                      x-kubernetes-map-type: atomic
                     lock:
                       additionalProperties:
                         type: string
