@@ -1,8 +1,9 @@
 """`make demo`: the product's main job on a real cluster, as a story for a terminal.
 
 Two acts. First the problem, on stock Kubernetes: the scheduler counts free slots and ignores the subnet of a
-NIC, so a pod cannot start. Then the same NICs with sharing affinity. Every step says what should happen and
-checks the result; a wrong result ends the demo with exit code 1.
+NIC, so a pod cannot start. Then the same NICs with sharing affinity, and at last FPGAs that keep their
+bitstream. Every step says what should happen and checks the result; a wrong result ends the demo with exit
+code 1.
 
 Where this host can run nodes, real kubelets start real containers. Elsewhere the cluster is a control plane
 with a hand-made node, and the demo plays the kubelet: it calls the driver over its socket, and says so.
@@ -23,10 +24,11 @@ from e2e.cluster import Cluster, wait_for
 from e2e.errors import ClusterError
 from e2e.installation import Installation, install
 from e2e.kubelets import Kubelet, kubelet_of
-from e2e.product import METADATA, NIC_DRIVER, command
+from e2e.product import FPGA_DRIVER, METADATA, NIC_DRIVER, command
 
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default"
-CLASS = "shared-nic.sharingaffinity.dev"
+POOLS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
+CLASS = f"shared-{NIC_DRIVER}"
 SHOWN = ("NIC_DEVICE", "NIC_SUBNET")
 WIDTH = 88
 """Columns that the story uses: terminals and pictures of it have room for them."""
@@ -144,13 +146,11 @@ class Stage:
         self.story.show("sharing-affinity locks", command(self.cluster, "locks"))
         return held
 
-    def viewed(self) -> dict[str, Mapping[str, str]]:
-        """The lock of each locked device as the operator shows it."""
-        pools = self.cluster.request("GET", "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools")[
-            "items"
-        ]
+    def viewed(self, state: str = "Locked", field: str = "lock") -> dict[str, Mapping[str, str]]:
+        """The lock of each locked device as the operator shows it, or another field in another state."""
+        pools = self.cluster.request("GET", POOLS)["items"]
         devices = [device for pool in pools for device in (pool.get("status") or {}).get("devices") or []]
-        return {d["name"]: d.get("lock") or {} for d in devices if d["state"] == "Locked"}
+        return {d["name"]: d.get(field) or {} for d in devices if d["state"] == state}
 
 
 def claim_template(name: str, subnet: str | None) -> dict[str, Any]:
@@ -158,8 +158,18 @@ def claim_template(name: str, subnet: str | None) -> dict[str, Any]:
     parameters = {"apiVersion": f"{NIC_DRIVER}/v1", "kind": "NICConfig"}
     if subnet:
         parameters["subnet"] = subnet
-    config = {"requests": ["nic"], "opaque": {"driver": NIC_DRIVER, "parameters": parameters}}
-    request = {"name": "nic", "exactly": {"deviceClassName": CLASS}}
+    return _template(name, "nic", NIC_DRIVER, parameters)
+
+
+def fpga_template(bitstream: str) -> dict[str, Any]:
+    """A ResourceClaimTemplate for one slot of a shared FPGA, named after its bitstream."""
+    parameters = {"apiVersion": f"{FPGA_DRIVER}/v1", "kind": "FPGAConfig", "bitstream": bitstream}
+    return _template(bitstream, "fpga", FPGA_DRIVER, parameters)
+
+
+def _template(name: str, request_name: str, driver: str, parameters: Mapping[str, str]) -> dict[str, Any]:
+    config = {"requests": [request_name], "opaque": {"driver": driver, "parameters": parameters}}
+    request = {"name": request_name, "exactly": {"deviceClassName": f"shared-{driver}"}}
     return {
         "apiVersion": "resource.k8s.io/v1",
         "kind": "ResourceClaimTemplate",
@@ -179,7 +189,9 @@ URGENT = {
 SLEEP = ("timeout", "1d", "sleep", "1d")
 
 
-def pod(name: str, template: str, image: str, command: Sequence[str] = ("/test", "pause")) -> dict[str, Any]:
+def pod(
+    name: str, template: str, image: str, command: Sequence[str] = ("/test", "pause"), claim: str = "nic"
+) -> dict[str, Any]:
     """A pod that sleeps, with one claim made from ``template``."""
     return {
         "apiVersion": "v1",
@@ -193,10 +205,10 @@ def pod(name: str, template: str, image: str, command: Sequence[str] = ("/test",
                     "image": image,
                     "command": [*command],
                     "imagePullPolicy": "Never",
-                    "resources": {"claims": [{"name": "nic"}]},
+                    "resources": {"claims": [{"name": claim}]},
                 }
             ],
-            "resourceClaims": [{"name": "nic", "resourceClaimTemplateName": template}],
+            "resourceClaims": [{"name": claim, "resourceClaimTemplateName": template}],
         },
     }
 
@@ -310,6 +322,34 @@ def preemption(stage: Stage) -> None:
     expect("the locks", stage.locks(), {"eth1": {"subnet": "subnet-d"}, "eth2": {"subnet": "subnet-b"}})
 
 
+def warm_device(stage: Stage) -> None:
+    story = stage.story
+
+    def run(name: str, bitstream: str, device: str) -> None:
+        body = pod(name, bitstream, stage.kubelet.image, SLEEP, claim="fpga")
+        stage.cluster.apply(fpga_template(bitstream), body)
+        story.show(f"kubectl apply -f {name}.yaml", f"pod/{name} created")
+        seen = stage.kubelet.environment(name)
+        expect(f"{name} sees its FPGA", (seen["FPGA_DEVICE"], seen["FPGA_BITSTREAM"]), (device, bitstream))
+        story.good(f"{name} runs on {device} with the bitstream {bitstream}")
+
+    story.step("Add two FPGAs. A pod returns to the one that still has its bitstream.")
+    story.say(
+        "An FPGA takes 3 s to load a bitstream, and keeps it after its last pod. The driver says so with"
+        " keepsSetting."
+    )
+    stage.product.driver(profile="fpga")
+    run("search-1", "search", "fpga0")
+    run("speech-1", "speech", "fpga1")
+    stage.gone("search-1", "speech-1")
+    kept = {"fpga0": {"bitstream": "search"}, "fpga1": {"bitstream": "speech"}}
+    wait_for(f"kubectl get sap shows {kept}", lambda: stage.viewed("Clean", "lastSetting") == kept)
+    pool = f"{FPGA_DRIVER}/{stage.kubelet.node.name}"
+    story.show(f"sharing-affinity locks --pool {pool}", command(stage.cluster, "locks", "--pool", pool))
+    run("speech-2", "speech", "fpga1")
+    story.good("speech-2 needed no load, and fpga0 stays warm for search")
+
+
 def joined(stage: Stage) -> bool:
     slices = stage.cluster.request("GET", METADATA)["items"]
     conditions = [c for s in slices for c in (s.get("status") or {}).get("conditions") or []]
@@ -339,11 +379,12 @@ def play(cluster: Cluster) -> None:
         release(stage)
         failover(stage)
         preemption(stage)
+        warm_device(stage)
         stage.story.act("Done")
         for line in kubelet.not_shown:
             stage.story.say(f"Not shown here: {line}")
         stage.story.good(f"every step succeeded in {stage.story.seconds():.0f} s")
-        stage.gone("no-subnet", "b-1", "b-2", "urgent-d")
+        stage.gone("no-subnet", "b-1", "b-2", "urgent-d", "speech-2")
     finally:
         installation.close()
 

@@ -29,8 +29,8 @@ NAME_LABEL = "app.kubernetes.io/name"
 class Installation(Protocol):
     """The operations of the demo on the product."""
 
-    def driver(self, *flags: str) -> None:
-        """Run the NIC driver with these flags on the story's node, in place of one that runs there; returns
+    def driver(self, *flags: str, profile: str = "nic") -> None:
+        """Run a mock driver with these flags on the story's node, in place of one that runs there; returns
         when its devices (and its metadata, unless `--no-affinity`) are published."""
         ...
 
@@ -180,14 +180,16 @@ class AsProcesses:
         self._product = Product(cluster)
         self._node = node
         self._driver_flags = driver_flags
-        self._driver: Process | None = None
+        self._drivers: dict[str, Process] = {}
         self._operators: list[Process] = []
-        self._product.install("../crds", "driver-nic")
+        self._product.install("../crds", "driver-nic", "driver-fpga")
 
-    def driver(self, *flags: str) -> None:
-        if self._driver is not None:
-            self._driver.stop()
-        self._driver = self._product.driver(self._node, *self._driver_flags, *flags)
+    def driver(self, *flags: str, profile: str = "nic") -> None:
+        if profile in self._drivers:
+            self._drivers[profile].stop()
+        self._drivers[profile] = self._product.driver(
+            self._node, *self._driver_flags, *flags, profile=profile
+        )
 
     def operators(self, *, evict: bool = False) -> None:
         for process in self._operators:

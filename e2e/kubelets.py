@@ -19,6 +19,7 @@ from e2e.errors import ApiError, ClusterError
 
 PODS = "/api/v1/namespaces/default/pods"
 NODE = "node-a"
+MERGE = "application/merge-patch+json"
 PREPARE_SECONDS = 45.0
 """The kubelet's own deadline for a call to a driver."""
 
@@ -121,6 +122,8 @@ class PlayedKubelet:
         answer = self._prepare(pod)
         if answer.error:
             raise ClusterError(f"the driver refused {pod}: {answer.error}")
+        running = {"status": {"phase": "Running"}}
+        self._cluster.request("PATCH", f"{PODS}/{pod}/status", running, content_type=MERGE)
         wanted = {name for device in answer.devices for name in device.cdi_device_ids}
         return dict(edit for name, edits in self._cdi() if name in wanted for edit in edits)
 
@@ -128,32 +131,35 @@ class PlayedKubelet:
         return f"NodePrepareResources: {self._prepare(pod).error}"
 
     def delete(self, pod: str) -> None:
-        claims = self._claims(pod)
+        driver, claims = self._claims(pod)
         self._cluster.request("DELETE", f"{PODS}/{pod}", {"gracePeriodSeconds": 0})
-        if claims:
-            answer = self._call("NodeUnprepareResources", claims)
+        if driver:
+            answer = self._call("NodeUnprepareResources", driver, claims)
             if errors := [claim.error for claim in answer.claims.values() if claim.error]:
                 raise ClusterError(f"unprepare of {pod}: {errors}")
         wait_for(f"pod {pod} is gone", functools.partial(_missing, self._cluster, pod))
 
     def _prepare(self, pod: str) -> dra.NodePrepareResourceResponse:
         wait_for(f"pod {pod} is bound", lambda: _pod(self._cluster, pod)["spec"].get("nodeName"))
-        answer = self._call("NodePrepareResources", self._claims(pod))
+        answer = self._call("NodePrepareResources", *self._claims(pod))
         result: dra.NodePrepareResourceResponse
         (result,) = answer.claims.values()
         return result
 
-    def _claims(self, pod: str) -> list[dra.Claim]:
+    def _claims(self, pod: str) -> tuple[str, list[dra.Claim]]:
+        """The driver of the pod's devices ("" if it has none), and its claims."""
         statuses = _pod(self._cluster, pod)["status"].get("resourceClaimStatuses") or []
-        found = []
+        driver, found = "", []
         for status in statuses:
             path = f"/apis/resource.k8s.io/v1/namespaces/default/resourceclaims/{status['resourceClaimName']}"
-            meta = self._cluster.request("GET", path)["metadata"]
+            claim = self._cluster.request("GET", path)
+            meta, allocation = claim["metadata"], claim["status"].get("allocation")
+            driver = allocation["devices"]["results"][0]["driver"] if allocation else driver
             found.append(dra.Claim(namespace="default", name=meta["name"], uid=meta["uid"]))
-        return found
+        return driver, found
 
-    def _call(self, method: str, claims: Sequence[dra.Claim]) -> Any:
-        socket = max(self.node.plugins.glob("*/dra-*.sock"), key=lambda path: path.stat().st_mtime)
+    def _call(self, method: str, driver: str, claims: Sequence[dra.Claim]) -> Any:
+        socket = max(self.node.plugins.glob(f"{driver}/dra-*.sock"), key=lambda path: path.stat().st_mtime)
         return call(socket, dra, "DRAPlugin", method, PREPARE_SECONDS, claims=claims)
 
     def _cdi(self) -> list[tuple[str, list[tuple[str, str]]]]:

@@ -32,6 +32,7 @@ LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/sharing-aff
 WORKLOADS = ("Deployment", "DaemonSet", "PodDisruptionBudget")
 METADATA = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinityslices"
 NIC_DRIVER = "nic.sharingaffinity.dev"
+FPGA_DRIVER = "fpga.sharingaffinity.dev"
 PYTHON_PATH = f"{ROOT / 'operator'}:{ROOT / 'driver'}"
 
 
