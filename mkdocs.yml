@@ -106,6 +106,7 @@ nav:
           - tasks/lock-limits.md
           - tasks/preemption.md
           - tasks/density.md
+          - tasks/warm-devices.md
           - tasks/autoscaling.md
           - tasks/kueue.md
       - Maintain:

@@ -8,16 +8,17 @@ import pytest
 import yaml
 from harness.history import History
 from harness.operator import STEADY_LEASE
+from harness.pods import Pods
 from harness.reader import Reader
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
 from harness.transcripts import Command, Driver, Script, steps
 
-from e2e import images, local
+from e2e import demo, images, local
 from e2e.cluster import wait_for
 from e2e.errors import ClusterError
-from e2e.installation import AsPods
-from e2e.product import DRIVER_NAMESPACES, ROOT
+from e2e.installation import OPERATOR, AsPods
+from e2e.product import DRIVER_NAMESPACES, NAMESPACE, ROOT, Product
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
@@ -106,6 +107,54 @@ def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, n
     wait_for("nothing to remain", lambda: not folder.exists() and not list(node.cdi.glob("fpga.*")))
 
 
+@pytest.mark.parametrize("outage", ["failover", pytest.param("restart", marks=pytest.mark.long)])
+def test_three_bitstreams_take_turns_on_four_fpgas_and_each_is_loaded_once(
+    two_nodes, installed, reader, namespace, outage
+):
+    """What docs/tasks/warm-devices.md promises, on two nodes. Each pod ends before the next one starts."""
+    pods, loaded = Pods(two_nodes, namespace), [f"{namespace}-{letter}" for letter in "abc"]
+
+    def views():
+        return [view.get("status", {}) for view in two_nodes.request("GET", demo.POOLS)["items"]]
+
+    def last_settings():
+        devices = (device for view in views() for device in view.get("devices", ()))
+        return {device["lastSetting"]["bitstream"] for device in devices if "lastSetting" in device}
+
+    def take_turns(*bitstreams):
+        for bitstream in bitstreams:
+            objects = demo.fpga_template(bitstream), demo.pod(bitstream, bitstream, images.TEST, claim="fpga")
+            for one in objects:
+                one["metadata"]["namespace"] = namespace
+            two_nodes.apply(*objects)
+            pods.running(bitstream)
+            pods.end(bitstream)
+
+    with Product(two_nodes) as product:
+        product.install("driver-fpga")
+        flags = (SETTLE, "--devices=2", "--program-seconds=0", "--log-format=json")
+        drivers = [product.driver(node, *flags, profile="fpga") for node in two_nodes.nodes()]
+        try:
+            wait_for(
+                "four FPGAs", lambda: [view.get("counts", {}).get("clean") for view in views()] == [2, 2]
+            )
+            take_turns(*loaded)
+            wait_for("the last settings", lambda: last_settings() >= set(loaded))
+            before = installed.leader()
+            if outage == "failover":
+                installed.kill_leader()
+            else:
+                two_nodes.kubectl("-n", NAMESPACE, "delete", "pods", *installed.pods(NAMESPACE, OPERATOR))
+            assert installed.leader() != before
+            take_turns(*reversed(loaded))
+        finally:
+            pods.end(*pods.names())
+
+    lines = [line for driver in drivers for line in driver.log.read_text().splitlines() if namespace in line]
+    loads = [json.loads(line)["keys"]["bitstream"] for line in lines if '"programmed"' in line]
+    assert sorted(loads) == loaded
+
+
 def test_a_setting_changes_and_returns_while_another_team_waits(
     two_nodes, installed, reader, namespace, other
 ):
@@ -145,7 +194,7 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("page", ["pending", "files", "lock-limits", "preemption", "density"])
+@pytest.mark.parametrize("page", ["pending", "files", "lock-limits", "preemption", "density", "warm-devices"])
 def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, namespace, page):
     """The steps before the driver need no cluster, and tests/unit/cli/test_examples.py runs them."""
     text = (ROOT / f"docs/tasks/{page}.md").read_text()
