@@ -7,7 +7,7 @@ from harness.transcripts import File, steps
 
 from e2e.cluster import wait_for
 from e2e.installation import AsPods
-from e2e.product import NAMESPACE, ROOT
+from e2e.product import DRIVER_NAMESPACES, FPGA_DRIVER, NAMESPACE, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
@@ -73,6 +73,9 @@ def prometheus_kind(kind):
 
 @pytest.mark.parametrize("name", ["drain", "capacity", "monitoring"])
 def test_a_page_prints_what_it_says_and_undoes_it(cluster, reader, driver, name):
+    # As docs/reference/installation.md says: the FPGAs of an earlier page have last settings.
+    cluster.kubectl("-n", DRIVER_NAMESPACES["fpga"], "delete", "daemonsets", "--all", "--cascade=foreground")
+    cluster.kubectl("delete", "resourceslices,sas", "--field-selector", f"spec.driver={FPGA_DRIVER}")
     cluster.apply(*map(prometheus_kind, ("ServiceMonitor", "PrometheusRule")))
     reader.follow(page(name), driver)
     kinds = "deployments,poddisruptionbudgets,resourceclaimtemplates,devicetaintrules"
