@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from sharing_affinity import extractors_file
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
+from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.checks import driver_manifests
 from sharing_affinity.command_errors import CommandError
 from sharing_affinity.manifests import documents, sources
@@ -29,13 +30,14 @@ class Wanted:
     by_namespace: bool | None = None
 
     def other_bounds(self, declared: object) -> str:
-        """Name the bounds in which the manifest differs from the stored object."""
+        """Name the fields that ``apply`` does not change, if the manifest differs from the stored object."""
         if self.manifest is None:
             return ""
         stored = parse_affinity_driver(declared)
         differs = {
             LOCK_LIMITS: stored.lock_limits != self.manifest.lock_limits,
             ACCEPTED_VALUES: stored.accepted_values != self.manifest.accepted_values,
+            KEEPS_SETTING: stored.keeps_setting != self.manifest.keeps_setting,
         }
         return " and ".join(f"spec.{name}" for name in differs if differs[name])
 
