@@ -798,8 +798,8 @@ spec:
                       type: string
                     retention:
                       description: |-
-                        Of two clean devices, the one with the lower number changes its setting first. Present only
-                        if the pool keeps its setting.
+                        Of two clean devices, the one with the lower number changes its setting first. A locked device
+                        keeps its number. Present only if the pool keeps its setting.
                       type: number
                     state:
                       description: |-
