@@ -206,11 +206,12 @@ class Waste(NamedTuple):
     rest: float = 0
     whole: float = 0
     free: float = 0
+    scarce: float = 0
 
     @property
     def total(self) -> float:
         """Rounded, so that nodes which hardly differ are equal."""
-        return round(self.stranded + self.rest + self.whole, 3)
+        return round(self.stranded + self.rest + self.whole + self.scarce, 3)
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ _WASTE: Final = (
     ("stranded devices", "stranded"),
     ("rest of the device", "rest"),
     ("whole node", "whole"),
+    ("scarce model", "scarce"),
     ("waste (LeastStranded)", "total"),
     ("free devices after", "free"),
 )
@@ -30,6 +31,7 @@ def show(pod: str, node: str, ranking: Ranking) -> None:
     if any(n.cold for n in ranking.nodes):
         rows.append(("cold starts", *(str(n.cold) for n in nodes)))
     if wastes := [n.waste for n in nodes if n.waste is not None]:
-        rows += [(title, *(f"{getattr(w, part):z.3f}" for w in wastes)) for title, part in _WASTE]
+        parts = [(title, part) for title, part in _WASTE if part != "scarce" or any(w.scarce for w in wastes)]
+        rows += [(title, *(f"{getattr(w, part):z.3f}" for w in wastes)) for title, part in parts]
     more = f" ({_SHOWN} of {len(ranking.nodes)} nodes)" if len(ranking.nodes) > _SHOWN else ""
     formats.table("", (f"SCORE{more}", *(n.node for n in nodes)), rows)

@@ -137,8 +137,18 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
     if winner.avoided:
         why = f"packing: no pod starts on the device that it would have shared on {winner.avoided}"
         return Ranking(why, (replace(own, new_locks=winner.solution.new_locks), *others))
+    if own.waste and (spared := next((one for one in others if _is_spared(own, one)), None)):
+        others = [spared, *(one for one in others if one is not spared)]
     why = _why(attempt, own, others[0], contest) if others else "no other node fits"
     return Ranking(why, (own, *others))
+
+
+def _is_spared(own: NodeScore, other: NodeScore) -> bool:
+    """Whether a node lost only because its model is scarce."""
+    if own.waste is None or other.waste is None or other.waste.scarce <= own.waste.scarce:
+        return False
+    plain = replace(other, waste=other.waste._replace(scarce=own.waste.scarce))
+    return other.cold == own.cold and _standing(plain) < _standing(own) < _standing(other)
 
 
 def _standing(score: NodeScore) -> tuple[int, int, float, float, str]:
@@ -211,5 +221,6 @@ def _less_waste(own: Waste, rival: Waste) -> str:
         "it strands fewer devices for lack of CPU or memory than {}": rival.stranded - own.stranded,
         "the pod fills a device better than on {}": rival.rest - own.rest,
         "it keeps {} whole for a larger pod": rival.whole - own.whole,
+        "it leaves the devices of {} to pods that select their model": rival.scarce - own.scarce,
     }
     return max(leads, key=leads.__getitem__)
