@@ -31,17 +31,22 @@ class Evaluations:
         for _ in range(budget):
             if state.pool_cache.stale:
                 state.note(state.refresh_stale(1))
+            elif state.device_index.busy and state.scarcity.is_urgent():
+                state.scarcity.work()  # before any pod, so that a restart changes no decision
             elif state.device_index.busy and (self._turn or not state.extractions.busy):
                 self._turn = False
                 state.note(Changes(state.device_index.work()))
             elif state.extractions.busy:
                 self._turn = True
                 state.note(Changes(frozenset(evaluated(*made) for made in state.extractions.run(1))))
+            elif state.scarcity.waiting:
+                state.scarcity.work()
             else:
                 break
         if not state.extractions.busy and state.holders.unextracted:
             state.note(state.settle_extractions())
-        return len(state.pool_cache.stale) + state.device_index.waiting + state.extractions.waiting
+        selectors = state.device_index.waiting + state.scarcity.waiting
+        return len(state.pool_cache.stale) + selectors + state.extractions.waiting
 
 
 def until_ready(ask: Callable[[], T], work: Callable[[], object]) -> Steps[T]:

@@ -58,6 +58,7 @@ from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.pool_cache import PoolCache
 from sharing_affinity.engine.state.pools import PoolTracker
 from sharing_affinity.engine.state.routes import Route
+from sharing_affinity.engine.state.scarcity import Scarcity
 from sharing_affinity.engine.state.storage import StorageTracker
 from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
@@ -152,6 +153,11 @@ class ClusterState:
             self.exemptions,
             self.last_settings,
         )
+        selections = self.holders.selections
+        self.scarcity = Scarcity(selections, self.nodes, self.pool_cache, self.classes, self.selectors)
+        self.usage.followers.append(selections.pod_counted)
+        self._nodes.followers.append(self.scarcity.node_changed)
+        self._pools.followers.append(self.scarcity.pool_changed)
         self.withdrawn = self._pools.withdrawn
         self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale
@@ -385,11 +391,13 @@ class ClusterState:
 
     def _apply_class(self, device_class: DeviceClass, _now: float) -> Changes:
         self.classes[device_class.meta.name] = device_class
+        self.scarcity.judge_again()
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(device_class.meta.name)}))
 
     def _remove_class(self, name: str, _now: float) -> Changes:
         self.classes.pop(name, None)
+        self.scarcity.judge_again()
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(name)}))
 

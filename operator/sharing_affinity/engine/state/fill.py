@@ -146,7 +146,7 @@ class Fill:
         for pod in pods:
             cpu, memory = cpu + pod.requests.get("cpu", 0), memory + pod.requests.get("memory", 0)
         sizes = _rounded(node.allocatable.get("cpu", 0)), _rounded(node.allocatable.get("memory", 0))
-        node_type = NodeType(number, driver, _model(pools[0].devices[0].device), *sizes)
+        node_type = NodeType(number, driver, model_of(pools[0].devices[0].device), *sizes)
         if node.taints and node.is_down:
             return Devices(node_type, 0, 0, used, cpu, memory)
         return Devices(node_type, clean, limited - used, used, cpu, memory)
@@ -165,7 +165,7 @@ class Fill:
                 add(self.sums, (driver, "memory"), step * memory)
 
 
-def _model(device: Device) -> str:
+def model_of(device: Device) -> str:
     named = [device.attributes[name] for name in _MODEL if name in device.attributes]
     return f"{named} {[_rounded(capacity.value.nano) for capacity in device.capacity.values()]}"
 

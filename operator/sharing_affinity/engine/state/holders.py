@@ -32,6 +32,7 @@ from sharing_affinity.api import (
 from sharing_affinity.api.keys import with_namespace, without_namespace
 from sharing_affinity.engine.queue.extraction_queue import Awaited, ExtractionQueue
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
+from sharing_affinity.engine.state.selections import Selections
 from sharing_affinity.engine.types import EXTRACTING, PoolId
 from sharing_affinity.extraction import (
     ClaimError,
@@ -61,6 +62,7 @@ class Holders:
         self, pools: Mapping[PoolId, Pool], extractions: ExtractionQueue, health: ExtractorHealth
     ) -> None:
         self.ledger = Ledger()
+        self.selections = Selections(pools, self.ledger)
         self._pools = pools
         self._extractions = extractions
         self._health = health
@@ -76,6 +78,7 @@ class Holders:
         """The claim holds the devices of this allocation."""
         uid = claim.meta.uid
         self._holding[uid] = _Holding(claim, allocation, record)
+        self.selections.holds(claim)
         return self.derive(uid)
 
     def follow(self, claim: Claim) -> None:
@@ -85,11 +88,13 @@ class Holders:
     def hold_recorded(self, claim: Claim, record: Record) -> frozenset[DeviceId]:
         """The claim may still get the devices of its record."""
         self._holding[claim.meta.uid] = _Holding(claim, None, record)
+        self.selections.holds(claim)
         return self.derive(claim.meta.uid)
 
     def drop(self, uid: str) -> frozenset[DeviceId]:
         """The claim holds no device."""
-        self._holding.pop(uid, None)
+        if self._holding.pop(uid, None) is not None:
+            self.selections.dropped(uid)
         self._unextracted.pop(uid, None)
         return self.ledger.drop(uid)
 

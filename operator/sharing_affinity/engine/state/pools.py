@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from itertools import islice
 from typing import Final
@@ -60,6 +60,7 @@ class PoolTracker:
         self.withdrawn: list[str] = []
         """Assumed claims whose devices were given back to kube-scheduler, by UID."""
         self.lock_limits: dict[str, LockLimits] = {}
+        self.followers: list[Callable[[Refreshed], None]] = []
 
     def lock_limit(self, driver: str, namespace: str) -> int | None:
         limits = self.lock_limits.get(driver)
@@ -160,6 +161,8 @@ class PoolTracker:
         before, after = pool.before, pool.after
         self._device_index.pool_changed(pool.id)
         self._last_settings.pool_changed(pool.id)
+        for follow in self.followers:
+            follow(pool)
         for version in filter(None, (before, after)):
             self._fill.devices_changed(version.node_name)
         self.withdrawals.changed(pool.id)

@@ -59,6 +59,7 @@ class WhatIf:
         return self._place(uid, holds)
 
     def _place(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
+        self._state.holders.selections.changed(uid)
         return self._state.touch(self._state.ledger.place(uid, holds))
 
     def keep_room(self, places: Iterable[Place]) -> None:
