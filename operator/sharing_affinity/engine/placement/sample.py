@@ -6,14 +6,15 @@ without a compatible lock, and with its preferred keys. The name of the pod says
 decision repeats.
 
 Where :mod:`waste` counts, the sample starts with the nodes that are likely to waste little: the fullest
-devices with the lock, nodes in use, and whole nodes of several types.
+devices with the lock, nodes in use, and whole nodes of several types. While claims select models, it also has
+nodes of the models that they need least.
 
 If no node of the sample has the devices, the other nodes follow in batches.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, filterfalse, groupby, islice
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -25,6 +26,7 @@ from sharing_affinity.engine.placement.node_lists import Tier, listed, rotated
 from sharing_affinity.engine.placement.node_order import Choice, Supply, ordered, setbacks
 from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.engine.state.scarcity import Pressures
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 from sharing_affinity.nodes.fit import untolerated
 from sharing_affinity.nodes.scores import matched_weight, pull
@@ -158,6 +160,8 @@ class Sample:
                 if not (areas and joins):  # otherwise a clean device wins only by its area
                     some = self._take(tier.kept(in_use, avoided[:1]), _PLAIN)
                     found += self._whole(tier, way, avoided[:1])
+                    if scorer.gauge.pressures:
+                        found += self._least_scarce(tier, way, scorer.gauge.pressures, in_use, avoided[:1])
             elif scorer.gauge is not None:
                 some = self._take(tier.kept(tier.tightest(self._start), avoided[:1]), _SOME)
                 joins = bool(some) and len(self._choice.supplies) == 1
@@ -189,6 +193,25 @@ class Sample:
             found += self._take(tier.kept(names, avoided), 1, _SOME)
             if len(found) == _PLAIN:
                 break
+        return found
+
+    def _least_scarce(
+        self,
+        tier: Tier,
+        way: Alternative,
+        pressures: Mapping[str, Pressures],
+        in_use: Sequence[str],
+        avoided: Sequence[Collection[str]],
+    ) -> list[Node]:
+        """Some nodes of the models with the least pressure, which may be a small part of the cluster."""
+        found: list[Node] = []
+        for own in filter(None, map(pressures.get, _drivers(way))):
+            found += self._take(tier.kept(sorted(in_use, key=own.on), avoided), 2, _SOME)
+            for model in own.least()[:_LISTS]:
+                names = islice(rotated(model.names, self._start), _PLAIN)
+                if some := self._take(tier.kept(names, avoided), 1, _SOME):
+                    found += some
+                    break
         return found
 
     def _areas(self) -> list[tuple[Area, Sequence[str]]]:

@@ -1,17 +1,19 @@
-"""What a pod would waste on a node, in devices. LeastStranded takes the least sum of three parts.
+"""What a pod would waste on a node, in devices. LeastStranded takes the least sum of four parts.
 
 1. *Stranded* are free devices for which the node lacks CPU or memory. A device needs as much as the running
    pods request for one, on average. The pod is charged the growth, which is negative if it needs little.
 2. The *rest* is what stays free on the devices that the pod shares. So small pods fill small gaps.
 3. A *whole node* is the only place for a pod that needs all its devices. Using one costs more if few are
    left, and if nodes of its type are used up faster than others.
+4. A *scarce model* is one that other claims select. Its devices cost more, the more these claims need them
+   (`state/scarcity.py`).
 
 The constants come from `bench trace`, with seeds 1 to 5.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import inf, sqrt
 from typing import Final, cast
@@ -39,6 +41,13 @@ _SCARCE: Final = 0.3
 """The further cost if no other node of its type were whole."""
 _LAST: Final = 1.0
 """The further cost of the last whole node that is as large. With several, each costs its part."""
+_SELECTED: Final = 0.02
+"""The further cost of a whole node while claims select models. They use up the types of these models. The
+type that is left then always has the largest share of whole nodes, so `_SCARCE` does not protect it."""
+_PRESSURE: Final = 0.4
+"""The cost of a device of a model that selecting claims would just fill."""
+_MOST_PRESSURE: Final = 2.0
+"""More pressure counts as this much. So the first few claims of a cluster do not outweigh all other waste."""
 
 
 def counts(attempt: Attempt) -> bool:
@@ -63,6 +72,7 @@ class Gauge:
         self._shares: dict[tuple[int, int], int] = {}
         self._needs: dict[tuple[str, int], list[_Need]] = {}
         self._costs: dict[NodeType, tuple[float, int]] = {}
+        self.pressures = attempt.state.scarcity.pressures()
 
     def waste(self, node: Node, ways: Sequence[tuple[Alternative, Supply]]) -> Waste:
         """``ways`` has the alternative that each request gets on the node."""
@@ -89,7 +99,15 @@ class Gauge:
                 free += devices.free - amount
             if devices.clean == devices.type.devices and devices.free and (amount or takes_none):
                 whole += self._whole(devices.type, (devices.free - amount) / DEVICE)
-        return Waste(stranded, rest / DEVICE, whole, free / DEVICE)
+        scarce = self._scarce(name, amounts) if self.pressures else 0
+        return Waste(stranded, rest / DEVICE, whole, free / DEVICE, scarce)
+
+    def _scarce(self, node: str, amounts: Mapping[str, int]) -> float:
+        return sum(
+            _PRESSURE * min(self.pressures[driver].on(node), _MOST_PRESSURE) * amount / DEVICE
+            for driver, amount in amounts.items()
+            if driver in self.pressures
+        )
 
     def is_modest(self, node: Node, way: Alternative) -> bool:
         """Whether the pod takes no larger part of a node's CPU and memory than of its matching devices."""
@@ -146,6 +164,8 @@ class Gauge:
         if node_type not in self._costs:
             self._costs |= self._costs_of(node_type.driver)
         cost, as_large = self._costs[node_type]
+        if node_type.driver in self.pressures:
+            cost += _SELECTED
         return cost + _LAST * left / node_type.devices / as_large
 
     def _costs_of(self, driver: str) -> dict[NodeType, tuple[float, int]]:
