@@ -391,13 +391,13 @@ class ClusterState:
 
     def _apply_class(self, device_class: DeviceClass, _now: float) -> Changes:
         self.classes[device_class.meta.name] = device_class
-        self.scarcity.judge_again()
+        self.scarcity.class_changed(device_class.meta.name)
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(device_class.meta.name)}))
 
     def _remove_class(self, name: str, _now: float) -> Changes:
         self.classes.pop(name, None)
-        self.scarcity.judge_again()
+        self.scarcity.class_changed(name)
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(name)}))
 

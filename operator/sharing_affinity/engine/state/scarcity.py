@@ -10,7 +10,7 @@ After a restart, :meth:`Scarcity.work` evaluates the others, before the index se
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from itertools import product
 from typing import Final, NamedTuple
@@ -118,10 +118,12 @@ class Scarcity:
         for known in self._drivers.values():
             for models in known.groupings.values():
                 models.changed(node, exists=exists)
-        self.judge_again()
-
-    def judge_again(self) -> None:
         self._outdated = True
+
+    def class_changed(self, name: str) -> None:
+        self._outdated = True
+        if name in self._classes and _read_devices(self._classes[name].selectors):
+            self._selections.may_select = True
 
     def pressures(self) -> Mapping[str, Pressures]:
         """By driver. A driver is left out if its holders accept all its models."""
@@ -222,7 +224,7 @@ class Scarcity:
     def _reads(self, selection: Selection, known: _Driver) -> Reads | None:
         """``None``: the selection cannot tell models apart."""
         texts = [text for signature in self._signatures(selection) for text in signature]
-        if selection.nodes is None and not any("attributes" in one or "capacity" in one for one in texts):
+        if selection.nodes is None and not _read_devices(texts):
             return None
         return self._models(Reads(selection.driver), known).read_by(texts)
 
@@ -271,3 +273,8 @@ class Scarcity:
                 if found.setdefault(model.name, verdict) != verdict:
                     return set()
         return {name for name, verdict in found.items() if verdict}
+
+
+def _read_devices(selectors: Iterable[str]) -> bool:
+    """Whether selectors may read more of a device than its driver."""
+    return any("attributes" in text or "capacity" in text for text in selectors)

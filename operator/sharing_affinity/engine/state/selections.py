@@ -62,6 +62,8 @@ class Selections:
         self._held: dict[Selection, Held] = {}
         self._changed: set[str] = set()
         self._has_news = False
+        self.may_select = False
+        """Set by the first claim, pod or class that could tell models apart. Until then, nothing counts."""
         self.ranked: dict[str, list[tuple[int, bytes, Held]]] = {}
         """By driver, the selections that hold something, the largest first."""
         self.totals: dict[str, int] = {}
@@ -70,6 +72,9 @@ class Selections:
         uid = self._uids[claim.key] = claim.meta.uid
         self._claims[uid] = claim
         self._changed.add(uid)
+        for request in claim.requests:
+            if request.exactly is None or request.exactly.selectors:
+                self.may_select = True
 
     def dropped(self, uid: str) -> None:
         if (claim := self._claims.pop(uid, None)) is not None:
@@ -89,6 +94,7 @@ class Selections:
     def pod_counted(self, pod: Pod, _node: str, step: int) -> None:
         if not (pod.claims and (pod.node_selector or pod.node_affinity)) or _names_its_node(pod):
             return
+        self.may_select = True
         rule = NodeRule(tuple(sorted(pod.node_selector.items())), pod.node_affinity)
         for key in {(pod.meta.namespace, entry.claim) for entry in pod.claims}:
             if step > 0:
@@ -102,7 +108,7 @@ class Selections:
 
     def refresh(self) -> bool:
         """Count the changed claims. Returns whether an amount may have changed since the last call."""
-        while self._changed:
+        while self.may_select and self._changed:
             uid = self._changed.pop()
             self._replace(uid, self._measure(self._claims[uid]))
         has_news, self._has_news = self._has_news, False
