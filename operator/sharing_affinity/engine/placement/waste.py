@@ -41,9 +41,9 @@ _SCARCE: Final = 0.3
 """The further cost if no other node of its type were whole."""
 _LAST: Final = 1.0
 """The further cost of the last whole node that is as large. With several, each costs its part."""
-_SELECTED: Final = 0.02
-"""The further cost of a whole node while claims select models. They use up the types of these models. The
-type that is left then always has the largest share of whole nodes, so `_SCARCE` does not protect it."""
+_SELECTED: Final = 0.3
+"""Claims that select models use up their types. The type that is left then always has the largest share of
+whole nodes, so `_SCARCE` would not protect it. So that share counts as this much nearer to 1."""
 _PRESSURE: Final = 0.4
 """The cost of a device of a model that selecting claims would just fill."""
 _MOST_PRESSURE: Final = 2.0
@@ -164,14 +164,14 @@ class Gauge:
         if node_type not in self._costs:
             self._costs |= self._costs_of(node_type.driver)
         cost, as_large = self._costs[node_type]
-        if node_type.driver in self.pressures:
-            cost += _SELECTED
         return cost + _LAST * left / node_type.devices / as_large
 
     def _costs_of(self, driver: str) -> dict[NodeType, tuple[float, int]]:
         """For each type, the cost of a whole node, and the number of whole nodes that are as large."""
         shares, whole, count = self._fill.whole_shares(driver), self._fill.whole, 0
         most, as_large = max(shares.values()), {}
+        if driver in self.pressures:
+            most += _SELECTED * (1 - most)
         for one in sorted(shares, reverse=True):
             as_large[one.devices] = count = count + len(whole[one])
         return {

@@ -27,9 +27,9 @@ def selects(*models, **more):
 class Fleet(Zones):
     """So many nodes of each model, named like ``T4-000``. Each has 4 devices and 48 cores."""
 
-    def __init__(self, attribute="model", devices=4, options=None, **models):
+    def __init__(self, attribute="model", options=None, **models):
         super().__init__(0, **options or {})
-        self.attribute, self.devices = attribute, devices
+        self.attribute = attribute
         for model, count in models.items():
             for number in range(count):
                 self.equip(f"{model}-{number:03}", model, f"z{number % 2}")
@@ -46,7 +46,7 @@ class Fleet(Zones):
             attributes = {self.attribute: {"string": model}, "uuid": {"string": f"{name}-{number}"}}
             return o.device(f"gpu{number}", attributes=attributes)
 
-        self.show(o.device_slice([device(number) for number in range(self.devices)], pool=name))
+        self.show(o.device_slice([device(number) for number in range(4)], pool=name))
 
     def spec(self, request=None, cpu=8, **spec):
         containers = [{"name": "main", "resources": {"requests": {"cpu": str(cpu), "memory": "8Gi"}}}]
@@ -140,7 +140,8 @@ def test_holders_that_need_no_model_make_none_scarce(spec):
     w = Fleet(T4=1, V100=70)
     w.run(**spec)
     assert w.pressure() is None
-    assert w.engine._state.holders.selections.totals
+    w.run(selects("T4"))
+    assert w.pressure("T4-000", "V100-000") == [35.5, 0]
 
 
 def test_a_node_with_several_models_is_accepted_if_one_of_them_is():
@@ -205,7 +206,9 @@ def test_a_model_is_no_longer_scarce_when_its_pods_have_left():
     assert w.pressure() is None
     assert not w.engine._state.scarcity._drivers
     kept = vars(w.engine._state.holders.selections)
-    assert not [name for name, value in kept.items() if value and name not in ("_pools", "_ledger")]
+    assert not [
+        name for name, value in kept.items() if isinstance(value, dict | set) and value and name != "_pools"
+    ]
 
 
 def test_a_down_node_makes_its_model_scarcer():
@@ -220,10 +223,10 @@ def test_a_down_node_makes_its_model_scarcer():
 
 def test_pods_fill_their_nodes_when_selecting_pods_have_used_up_the_other_types():
     """The last type always has the largest share of whole nodes, which alone makes its nodes cheap."""
-    w, random = Fleet(devices=8, T4=1, V100=12), Random(1)
-    w.run(selects("T4"), 8, cpu=4)
-    nodes = [w.land("job", **w.spec(cpu=random.choice([2, 3, 4, 6, 8])))[0] for _ in range(32)]
-    assert len(set(nodes)) <= 5
+    w = Fleet(T4=1, V100=40)
+    w.run(selects("T4"), 4, cpu=12)
+    w.run(o.request(count=4, slots="16"), 24, cpu=48)
+    assert w.land("job", **w.spec(cpu=20)) == w.land("job", **w.spec(cpu=16))
 
 
 def test_the_first_decision_after_a_restart_knows_the_scarce_models():
