@@ -156,15 +156,15 @@ class Contest:
         nothing, best = [0] * len(entries), max(stated)
         spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
         saves_nothing = all(is_unlimited(*way) for way in self._first_ways)
-        equals: dict[tuple[bool, int, int, int, tuple[int, ...], float], list[int]] = {}
+        equals: dict[tuple[bool, int, int, int, tuple[int, ...], tuple[float, ...]], list[int]] = {}
         for index, entry in enumerate(entries):
             if stated[index] == best:  # others can win only after a failed search, which ranks all again
                 locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
                 # Beyond its limit, default spreading only chooses among the devices that are in use.
                 sharing = (1,) if entry.opens or saves_nothing else (0, -spread[index], replicas)
-                cold, retention, _ = NOTHING if self._warmth is None else self._cost(entry)
+                cost = NOTHING if self._warmth is None else self._cost(entry)
                 apart = -spread[index] if self._spreads else 0
-                standing = entry.needed, cold, apart, locks, sharing, retention
+                standing = entry.needed, cost.cold, apart, locks, sharing, cost[:3]
                 equals.setdefault(standing, []).append(index)
 
         def waste_of(index: int) -> tuple[float, ...]:

@@ -191,16 +191,20 @@ def _why(attempt: Attempt, own: NodeScore, rival: NodeScore, contest: Contest) -
 
 
 def _by_warmth(own: NodeScore, rival: NodeScore, mine: Cost, theirs: Cost) -> str:
+    if mine.spared < theirs.spared < inf and mine < theirs:
+        return "packing: it leaves the devices of {} to pods that select their model"
     if own.cold > rival.cold and mine.cold <= theirs.cold:
         return "packing: larger pods need room, which counts more than the warm device on {}"
     if mine >= theirs:
         return ""
     if own.cold < rival.cold:
         return "warm devices: a device still has the pod's setting, and on {} one would have to change it"
-    if theirs.retention == inf:
+    if theirs.spared == inf:
         return "warm devices: it keeps {} whole for a larger pod"
     if mine.waste < theirs.waste:
         return "warm devices: it leaves {} to larger pods"
+    if own.cold and not mine.retention:
+        return "warm devices: its device has no setting yet, and on {} one would be lost"
     if own.cold:
         return (
             "warm devices: the setting that it replaces is less likely to be asked for again than that on {}"

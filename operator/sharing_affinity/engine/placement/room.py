@@ -4,6 +4,9 @@ Pods that run or wait now stand for those to come. Room is *short* for a size of
 
 * that needs over half of a node: while no more than two nodes have room for each pod of at least that size;
 * that needs less: while no more than two nodes have room at all.
+
+Otherwise a cold start leaves only the last whole node alone, and not even that one if it has most of the
+clean devices and no larger pod has ended for a day. Settings would then take turns on too few devices.
 """
 
 from __future__ import annotations
@@ -12,18 +15,21 @@ from collections import Counter
 from collections.abc import Collection
 from typing import Final
 
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.state.large_pods import ALL
 
 _SPARE: Final = 2
+_DAY: Final = 25 * 3600.0
+"""With an hour to spare, for a job that runs each night."""
 
 
 class Room:
-    """For a pod with ``size`` devices of these drivers."""
+    """For a pod with ``size`` devices of these drivers, of which ``clean`` are without a holder."""
 
-    def __init__(self, state: ClusterState, drivers: Collection[str], size: int) -> None:
-        self._state, self._drivers, self._size = state, drivers, size
-        state.fill.refresh()
+    def __init__(self, attempt: Attempt, drivers: Collection[str], size: int, clean: int) -> None:
+        self._state, self._now = attempt.state, attempt.now
+        self._drivers, self._size, self._clean = drivers, size, clean
+        self._state.fill.refresh()
         self.short_for = max(map(self._short_for, drivers))
         """The largest size of pod for which room is short, or 0."""
 
@@ -34,10 +40,21 @@ class Room:
                 return devices.type.devices, devices.clean == devices.type.devices
         return 0, False
 
-    def is_last(self, node: str) -> bool:
-        """Check whether the pod would take a part of the last whole node of this size."""
+    def keeps_whole(self, node: str) -> bool:
+        """Check whether a cold start has to leave a node alone if it can."""
         size, is_whole = self.of(node)
-        return is_whole and size > self._size and sum(self._whole(one, size) for one in self._drivers) == 1
+        if not is_whole or size <= self._size or sum(self._whole(one, size) for one in self._drivers) > 1:
+            return False
+        return self._clean >= 2 * size or any(
+            devices > self._size
+            and self._now < seen + _DAY
+            and any(self._matches(name, d) for d in self._drivers)
+            for (name, devices), seen in self._state.large_pods.ended.items()
+        )
+
+    def _matches(self, device_class: str, driver: str) -> bool:
+        known = self._state.classes.get(device_class)
+        return known is not None and self._state.device_index.may_match(known, driver)
 
     def _whole(self, driver: str, size: int) -> int:
         types = self._state.fill.whole.items()
@@ -50,7 +67,7 @@ class Room:
         nodes = state.fill.sizes(driver)
         largest = max(nodes, default=0)
         for (name, size), count in counts.items():
-            if name in state.classes and state.device_index.may_match(state.classes[name], driver):
+            if self._matches(name, driver):
                 pods[largest if size >= ALL else size] += count
         at_least = 0
         for size in sorted((size for size in pods if self._size < size <= largest), reverse=True):

@@ -5,8 +5,10 @@ cold starts. Among equals, the best one replaces the setting with the least rete
 (:mod:`~sharing_affinity.engine.state.last_settings`), or else uses the warm device with the most, so that
 spare copies of a setting age.
 
-That scatters pods, and larger ones need whole nodes. So a cold start takes the last whole node only if it has
-to. While :mod:`room` is short, :mod:`waste` decides instead, with two additions: a warm device is worth a
+The devices of a model that other pods need more count as cold, and come last.
+
+All that scatters pods, and larger ones need whole nodes. So a cold start may have to leave the last whole
+node. While :mod:`room` is short, :mod:`waste` decides instead, with two additions: a warm device is worth a
 little, except on a whole node, and a node that is large enough for the larger pods costs a little more.
 """
 
@@ -21,6 +23,7 @@ from typing import Final, NamedTuple, cast
 from sharing_affinity.allocator import Solution
 from sharing_affinity.api import KeyMap, Node
 from sharing_affinity.api.last_settings import LastSetting, setting_of
+from sharing_affinity.engine.placement import waste
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Supply, reaching
 from sharing_affinity.engine.placement.packing import newly_locked
@@ -28,11 +31,14 @@ from sharing_affinity.engine.placement.pod_claims import Alternative
 from sharing_affinity.engine.placement.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.large_pods import ALL
+from sharing_affinity.engine.state.scarcity import Pressures
 from sharing_affinity.pools import PoolId
 
 _WARM: Final = 0.1
 _LARGE_NODE: Final = 0.2
 """The two additions to waste, in devices. They come from the trace of `bench trace waiting`."""
+_PRESSURE_STEP: Final = 0.5
+"""Models whose pressures differ by less count as equally scarce."""
 _PATIENCE: Final = 100
 """Maximum number of nodes of one list to try for one draw."""
 
@@ -43,6 +49,8 @@ class Cost(NamedTuple):
     """What a node costs a pod in settings. Less is better."""
 
     cold: int = 0
+    spared: float = 0
+    """How much other pods need the node: for its model, or without end as the last whole one."""
     retention: float = 0.0
     waste: float = 0.0
 
@@ -80,7 +88,8 @@ class Warmth:
 
     @cached_property
     def _room(self) -> Room:
-        return Room(self._state, self._drivers, self.size)
+        tallies = (one for way, _ in self._ways[:1] for one in way.matches[0].where.tallies.values())
+        return Room(self._attempt, self._drivers, self.size, sum(one.clean for one in tallies))
 
     # --- the nodes to look at ---
 
@@ -180,9 +189,23 @@ class Warmth:
             size, is_whole = self._room.of(node.meta.name)
             share = 0 if is_whole and size >= larger else len(warm) / (len(warm) + len(cold))
             return Cost(waste=_LARGE_NODE * (size >= larger) - _WARM * share)
+        name = node.meta.name
+        if steps := sum(max(one.on(name) - least, 0) // _PRESSURE_STEP for one, least in self._pressures):
+            return Cost(len(warm) + len(cold), steps, max(cold) if cold else min(warm))
         if not cold:
-            return Cost(0, min(warm))
-        return Cost(len(cold), inf if self._room.is_last(node.meta.name) else max(cold))
+            return Cost(retention=min(warm))
+        return Cost(len(cold), inf if self._room.keeps_whole(name) else 0, max(cold))
+
+    @cached_property
+    def _pressures(self) -> list[tuple[Pressures, float]]:
+        """For each driver with scarce models, also the least pressure on a model that the pod accepts."""
+        known = self._state.scarcity.pressures() if waste.counts(self._attempt) else {}
+        found, matching = [], [way.matches[0].where.nodes for way, _ in self._ways]
+        for pressures in filter(None, map(known.get, self._drivers)):
+            names = (model.names[0] for model in pressures.least())
+            first = next((name for name in names if any(name in nodes for nodes in matching)), "")
+            found.append((pressures, pressures.on(first)))
+        return found
 
 
 def _devices(way: Alternative) -> int:

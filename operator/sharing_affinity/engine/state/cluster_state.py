@@ -352,6 +352,8 @@ class ClusterState:
     def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
         self.workload_objects.follow(before, pod)
         if self.large_pods.is_followed and (either := pod or before):
+            if pod is None or pod.finished:
+                self.large_pods.ends(either.key, now)
             self.large_pods.changed((either.key,))
         if self.last_settings.by_pool and before and (pod is None or pod.phase == "Failed"):
             self._note_never_started(before, now)

@@ -18,6 +18,7 @@ Size = tuple[str, int]
 """A DeviceClass, and a number of its devices."""
 ALL: Final = 1 << 16
 """The number in a request for all devices."""
+_ENDED: Final = 16
 
 
 class LargePods:
@@ -27,12 +28,21 @@ class LargePods:
         self._changed: set[PodKey] = set()
         self._sizes: dict[PodKey, list[Size]] = {}
         self._counts: dict[Size, int] = {}
+        self.ended: dict[Size, float] = {}
+        """When a pod of each of the newest sizes last ended."""
 
     def changed(self, pods: Iterable[PodKey]) -> None:
         """These pods, or their claims, have changed."""
         self._changed.update(pods)
         if len(self._changed) > 2 * len(self._pods):  # nobody asks any more
             self.is_followed, self._changed, self._sizes, self._counts = False, set(), {}, {}
+
+    def ends(self, pod: PodKey, now: float) -> None:
+        for size in self._sizes.get(pod, ()):
+            self.ended.pop(size, None)
+            self.ended[size] = now
+        while len(self.ended) > _ENDED:
+            del self.ended[next(iter(self.ended))]
 
     def counts(self) -> Mapping[Size, int]:
         changed = self._changed if self.is_followed else self._pods

@@ -356,3 +356,25 @@ def test_the_ranking_says_that_a_model_is_scarce(capsys):
         assert ("scarce model" in capsys.readouterr().out) == is_shown
     assert placed.node == "V100-000"
     assert placed.ranking.why == "packing: it leaves the devices of T4-000 to pods that select their model"
+
+
+@pytest.mark.parametrize("plenty", [3, 105])
+def test_a_last_setting_draws_no_pod_to_a_scarce_model(plenty):
+    w = Fleet(options={"ranked": True}, T4=2, V100=plenty)
+    w.show(o.affinity_driver((), keepsSetting=True))
+
+    def use(request, subnet, count=1):
+        pods = [w.allocate("job", subnet=subnet, **w.spec(request)) for _ in range(count)]
+        for placed in pods:
+            w.bind(placed)
+            w.end(placed.pod[1])
+        return pods[0]
+
+    use(selects("V100"), "old", 12)
+    w.run(selects("T4"))
+    first = use(selects("T4"), "B")
+    for subnet in ("new", "B"):
+        placed = use(None, subnet)
+        assert (placed.node[:4], placed.cold) == ("V100", 1)
+    again = use(selects("T4"), "B")
+    assert (again.node, again.warm) == (first.node, 1)

@@ -187,10 +187,26 @@ def test_a_warm_device_that_is_too_small_does_not_draw_the_pod(size):
 
 
 def test_a_cold_start_leaves_the_last_whole_node():
-    w = seasoned(2)
+    w = seasoned(3)
     w.start("s0-0")
-    assert w.use("new") == "n000/d1"
-    assert w.use("s1-1") == "n001/d1"
+    w.start("s1-0")
+    assert w.use("new") == "n001/d1"
+    assert w.use("s2-1") == "n002/d1"
+
+
+def test_settings_do_not_take_turns_on_one_device_beside_an_idle_node():
+    w = Warm(2)
+    w.start("service")
+    assert [w.use(subnet) and w.placed.cold for subnet in "ABCABCABC"] == [1] * 3 + [0] * 6
+
+
+def test_the_last_whole_node_is_kept_for_a_day_after_a_larger_pod():
+    w = Warm(2)
+    w.start("service")
+    w.use("nightly", count=2)
+    assert {w.use(subnet) for subnet in "ABCD"} == {"n000/d1"}
+    w.now += 26 * 3600
+    assert w.use("E")[:4] == "n001"
 
 
 @pytest.mark.parametrize("options", [{}, {"most_allocated": True}])
@@ -270,6 +286,7 @@ def test_the_ranking_says_when_warmth_decided(subnet, why):
 def test_the_ranking_says_when_a_whole_node_counted_more():
     w = seasoned(2, each=4, ranked=True)
     w.start("s0-0")
+    w.use("s1-0", count=2, on="n001")
     assert w.ask("job", subnet="new").ranking.why == "warm devices: it keeps n001 whole for a larger pod"
     w.pod("large", claim={"requests": [o.request(count=4)]})
     why = "packing: larger pods need room, which counts more than the warm device on n001"
