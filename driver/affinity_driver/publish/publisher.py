@@ -141,7 +141,7 @@ class Publisher:
     def _as_accepted(self, member: Member) -> Member:
         """The slice without the fields that the API server drops, to compare it with what is stored."""
         sent, stored, when = self._as_stored.get((member.collection, member.name), (None, None, 0.0))
-        if stored is None or sent != member.body["spec"]:
+        if sent is None or stored is None or sent != member.body["spec"]:
             return member
         if KEEPS_SETTING in sent and time.monotonic() - when >= RESEND_SECONDS:
             stored = {**stored, KEEPS_SETTING: sent[KEEPS_SETTING]}
