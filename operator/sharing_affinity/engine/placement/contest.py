@@ -20,6 +20,7 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.demand import Demand
 from sharing_affinity.engine.placement.node_order import Supply
 from sharing_affinity.engine.placement.pod_claims import Alternative
+from sharing_affinity.engine.placement.sample import ALL_NODES
 from sharing_affinity.engine.placement.scores import Scorer, Table
 from sharing_affinity.engine.placement.warmth import NOTHING, Cost, Warmth, starts, warmth_of
 from sharing_affinity.engine.placement.waste import Gauge, is_unlimited
@@ -81,7 +82,7 @@ class Contest:
         self._spreads = not self._limited or used < limit
         self._demand = Demand(attempt)
         self._warmth = warmth_of(attempt, supplies) if attempt.state.last_settings.by_pool else None
-        self._corrected = self._drawn = 0
+        self._corrected, self._drawn = 0, 0 if len(attempt.state.nodes) > ALL_NODES else inf
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
         self.costs: dict[str, Cost] = {}
@@ -127,7 +128,11 @@ class Contest:
     def _cost(self, entry: _Entry) -> Cost:
         """What the pod costs in settings on a node. Before the search, the least that is possible."""
         if entry.cost is None:
-            entry.cost = self._warmth.promised(entry.node, self._ways(entry)) if self._warmth else NOTHING
+            self._new_locks(entry)
+            if self._warmth is None or (self._warmth.size == 1 and not entry.opens):
+                return NOTHING
+            may_join = self._warmth.size > 1 or len(self._first_ways) > 1
+            entry.cost = self._warmth.promised(entry.node, self._ways(entry), may_join=may_join)
         return entry.cost
 
     def _order(self, entries: Sequence[_Entry], table: Table) -> list[int]:
@@ -156,15 +161,16 @@ class Contest:
         nothing, best = [0] * len(entries), max(stated)
         spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
         saves_nothing = all(is_unlimited(*way) for way in self._first_ways)
-        equals: dict[tuple[bool, int, int, int, tuple[int, ...], tuple[float, ...]], list[int]] = {}
+        equals: dict[tuple[bool, int, int, int, tuple[int, ...], float, float], list[int]] = {}
+        has_costs = self._warmth is not None
         for index, entry in enumerate(entries):
             if stated[index] == best:  # others can win only after a failed search, which ranks all again
                 locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
                 # Beyond its limit, default spreading only chooses among the devices that are in use.
                 sharing = (1,) if entry.opens or saves_nothing else (0, -spread[index], replicas)
-                cost = NOTHING if self._warmth is None else self._cost(entry)
+                cold, spared, retention, _ = self._cost(entry) if has_costs else NOTHING
                 apart = -spread[index] if self._spreads else 0
-                standing = entry.needed, cost.cold, apart, locks, sharing, cost[:3]
+                standing = entry.needed, cold, apart, locks, sharing, spared, retention
                 equals.setdefault(standing, []).append(index)
 
         def waste_of(index: int) -> tuple[float, ...]:
@@ -177,7 +183,7 @@ class Contest:
 
         order: list[int] = []
         fewest = inf
-        for (_, _, _, locks, _, _), indexes in sorted(equals.items()):
+        for (_, _, _, locks, _, _, _), indexes in sorted(equals.items()):
             # Later nodes win only by fewer locks, or by preferred keys. The others need no estimate.
             if len(indexes) > 1 and (locks < fewest or self._attempt.pod_claims.preferred):
                 indexes.sort(key=waste_of)

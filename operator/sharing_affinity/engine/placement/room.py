@@ -5,8 +5,8 @@ Pods that run or wait now stand for those to come. Room is *short* for a size of
 * that needs over half of a node: while no more than two nodes have room for each pod of at least that size;
 * that needs less: while no more than two nodes have room at all.
 
-Otherwise a cold start leaves only the last whole node alone, and not even that one if it has most of the
-clean devices and no larger pod has ended for a day. Settings would then take turns on too few devices.
+Otherwise a cold start leaves only the last whole node alone: if a larger pod has ended within a day, or if
+the node has few of the clean devices. Without it, a small cluster would lack devices for its settings.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.state.large_pods import ALL
 
 _SPARE: Final = 2
+_FEW: Final = 8
+"""A node has few of the clean devices if there are over this many times as many."""
 _DAY: Final = 25 * 3600.0
 """With an hour to spare, for a job that runs each night."""
 
@@ -30,6 +32,7 @@ class Room:
         self._state, self._now = attempt.state, attempt.now
         self._drivers, self._size, self._clean = drivers, size, clean
         self._state.fill.refresh()
+        self._kept: dict[int, bool] = {}
         self.short_for = max(map(self._short_for, drivers))
         """The largest size of pod for which room is short, or 0."""
 
@@ -43,9 +46,14 @@ class Room:
     def keeps_whole(self, node: str) -> bool:
         """Check whether a cold start has to leave a node alone if it can."""
         size, is_whole = self.of(node)
-        if not is_whole or size <= self._size or sum(self._whole(one, size) for one in self._drivers) > 1:
+        if is_whole and size not in self._kept:
+            self._kept[size] = self._keeps_last(size)
+        return is_whole and self._kept[size]
+
+    def _keeps_last(self, size: int) -> bool:
+        if size <= self._size or sum(self._whole(one, size) for one in self._drivers) > 1:
             return False
-        return self._clean >= 2 * size or any(
+        return self._clean > _FEW * size or any(
             devices > self._size
             and self._now < seen + _DAY
             and any(self._matches(name, d) for d in self._drivers)

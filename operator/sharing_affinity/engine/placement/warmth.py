@@ -21,8 +21,9 @@ from math import inf
 from typing import Final, NamedTuple, cast
 
 from sharing_affinity.allocator import Solution
-from sharing_affinity.api import KeyMap, Node
-from sharing_affinity.api.last_settings import LastSetting, setting_of
+from sharing_affinity.api import KeyMap, Node, RequestSpec
+from sharing_affinity.api.last_settings import setting_of
+from sharing_affinity.api.taints import Taint
 from sharing_affinity.engine.placement import waste
 from sharing_affinity.engine.placement.attempt import Attempt
 from sharing_affinity.engine.placement.node_order import Supply, reaching
@@ -81,7 +82,9 @@ class Warmth:
 
     def __init__(self, attempt: Attempt, ways: Ways) -> None:
         self._attempt, self._state, self._ways = attempt, attempt.state, ways
-        self._settings = {id(way): _settings(supply) for way, supply in ways}
+        self._settings = {
+            id(way): {(driver, setting_of(keys)) for driver, keys in _locks(own)} for way, own in ways
+        }
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
         requests = attempt.pod_claims.alternatives
         self.size = sum(max(_devices(way) * (id(way) in self._settings) for way in own) for own in requests)
@@ -124,50 +127,36 @@ class Warmth:
 
     # --- their costs ---
 
-    def promised(self, node: Node, ways: Ways) -> Cost:
-        """The least cost that the index allows."""
+    def promised(self, node: Node, ways: Ways, *, may_join: bool) -> Cost:
+        """The least cost that the index allows. ``may_join``: a lock there may have room for a request."""
         warm: list[float] = []
         cold: list[float] = []
-        taken: set[tuple[PoolId, str]] = set()
+        taken: set[tuple[str, str]] = set()
+        pools = self._state.pool_cache.node_pools(node)
         for way, supply in ways:
             if (settings := self._settings.get(id(way))) is None:
                 continue
-            wanted, clean = self._clean(node, way, supply)
-            ranked = sorted(
-                (
-                    (False, -last.retention) if (pool[0], last.keys) in settings else (True, last.retention),
-                    pool,
-                    name,
-                )
-                for pool, name, last in clean
-                if (pool, name) not in taken
+            known, spec, ranked = way.matches[0].where.places, way.spec, []
+            joins, wanted = (
+                may_join and node.meta.name in supply.packed,
+                0 if spec.mode == "All" else spec.count,
             )
-            for (is_cold, retention), pool, name in ranked[:wanted]:
+            for one in pools:
+                driver, pool = one.pool.id
+                if (place := known.get((driver, pool))) is None:
+                    continue
+                wanted += place.devices if spec.mode == "All" else 0
+                wanted -= sum(place.locked.get(keys, 0) for _, keys in _locks(supply)) if joins else 0
+                for (retention, keys), name, taints in place.settings:
+                    if (pool, name) not in taken and not (taints and _repel(taints, spec)):
+                        is_cold = (driver, keys) not in settings
+                        ranked.append((is_cold, retention if is_cold else -retention, pool, name))
+            ranked.sort()
+            for is_cold, retention, pool, name in ranked[: max(wanted, 0)]:
                 (cold if is_cold else warm).append(retention)
                 taken.add((pool, name))
             cold += [0.0] * (wanted - len(ranked))  # devices of pools that keep no setting
         return self._cost(node, warm, cold)
-
-    def _clean(
-        self, node: Node, way: Alternative, supply: Supply
-    ) -> tuple[int, list[tuple[PoolId, str, LastSetting]]]:
-        """How many clean devices a request needs on a node, and those that it may get."""
-        where = way.matches[0].where
-        pools = (one.pool.id for one in self._state.pool_cache.node_pools(node))
-        places = [(pool, where.places[pool]) for pool in pools if pool in where.places]
-        wanted = sum(place.devices for _, place in places) if way.spec.mode == "All" else supply.devices
-        tolerations = way.spec.tolerations
-        if node.meta.name in supply.packed:
-            locks = cast("frozenset[tuple[str, KeyMap]]", supply.lock)
-            wanted -= sum(place.locked.get(keys, 0) for _, place in places for _, keys in locks)
-        if wanted <= 0:
-            return 0, []
-        return wanted, [
-            (pool, name, last)
-            for pool, place in places
-            for last, name, taints in place.settings
-            if not taints or all(any(t.tolerates(taint) for t in tolerations) for taint in taints)
-        ]
 
     def found(self, node: Node, solution: Solution) -> Cost:
         """The cost of the devices that a search has found."""
@@ -190,10 +179,12 @@ class Warmth:
             share = 0 if is_whole and size >= larger else len(warm) / (len(warm) + len(cold))
             return Cost(waste=_LARGE_NODE * (size >= larger) - _WARM * share)
         name = node.meta.name
-        if steps := sum(max(one.on(name) - least, 0) // _PRESSURE_STEP for one, least in self._pressures):
+        if self._pressures and (
+            steps := sum(max(p.on(name) - least, 0) // _PRESSURE_STEP for p, least in self._pressures)
+        ):
             return Cost(len(warm) + len(cold), steps, max(cold) if cold else min(warm))
         if not cold:
-            return Cost(retention=min(warm))
+            return Cost(0, 0, min(warm))
         return Cost(len(cold), inf if self._room.keeps_whole(name) else 0, max(cold))
 
     @cached_property
@@ -212,6 +203,9 @@ def _devices(way: Alternative) -> int:
     return ALL if way.spec.mode == "All" else way.spec.count
 
 
-def _settings(supply: Supply) -> frozenset[tuple[str, KeyMap]]:
-    locks = cast("frozenset[tuple[str, KeyMap]]", supply.lock)
-    return frozenset((driver, setting_of(keys)) for driver, keys in locks)
+def _locks(supply: Supply) -> frozenset[tuple[str, KeyMap]]:
+    return cast("frozenset[tuple[str, KeyMap]]", supply.lock)
+
+
+def _repel(taints: Sequence[Taint], spec: RequestSpec) -> bool:
+    return not all(any(one.tolerates(taint) for one in spec.tolerations) for taint in taints)

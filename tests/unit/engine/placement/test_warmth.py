@@ -186,18 +186,23 @@ def test_a_warm_device_that_is_too_small_does_not_draw_the_pod(size):
 # --- whole nodes ---
 
 
-def test_a_cold_start_leaves_the_last_whole_node():
-    w = seasoned(3)
-    w.start("s0-0")
-    w.start("s1-0")
-    assert w.use("new") == "n001/d1"
-    assert w.use("s2-1") == "n002/d1"
+def test_a_cold_start_leaves_the_last_whole_node_of_many():
+    w = seasoned(16)
+    for node in range(15):
+        w.start(f"s{node}-0")
+    assert w.use("new") == "n014/d1"
+    assert w.use("s15-1") == "n015/d1"
 
 
-def test_settings_do_not_take_turns_on_one_device_beside_an_idle_node():
-    w = Warm(2)
-    w.start("service")
-    assert [w.use(subnet) and w.placed.cold for subnet in "ABCABCABC"] == [1] * 3 + [0] * 6
+@pytest.mark.parametrize("size", [2, 3, 6])
+def test_settings_do_not_replace_each_other_beside_an_idle_node(size):
+    w = Warm(size)
+    for node in range(size - 1):
+        w.start(f"service-{node}", on=f"n{node:03}")
+    turns = [f"s{number}" for number in range(size + 1)]
+    assert [w.use(subnet) and w.placed.cold for subnet in turns * 3] == [1] * len(turns) + [0] * 2 * len(
+        turns
+    )
 
 
 def test_the_last_whole_node_is_kept_for_a_day_after_a_larger_pod():
