@@ -35,6 +35,8 @@ class Room:
         self._kept: dict[int, bool] = {}
         self.short_for = max(map(self._short_for, drivers))
         """The largest size of pod for which room is short, or 0."""
+        self.is_used_up = not (self.short_for and any(self._nodes_for(d, self.short_for, 0) for d in drivers))
+        """While room is short: whether no node has any."""
 
     def of(self, node: str) -> tuple[int, bool]:
         """The number of a node's devices, and whether all are clean."""
@@ -68,6 +70,10 @@ class Room:
         types = self._state.fill.whole.items()
         return sum(len(names) for one, names in types if one.driver == driver and one.devices >= size)
 
+    def _nodes_for(self, driver: str, size: int, most: int) -> int:
+        """Count the nodes with so many clean devices, until they are over ``most``."""
+        return self._whole(driver, size) + len(self._state.fill.some_in_use(driver, size, 0, most + 1))
+
     def _short_for(self, driver: str) -> int:
         state, pods = self._state, Counter[int]()
         if not (counts := state.large_pods.counts()):
@@ -81,6 +87,6 @@ class Room:
         for size in sorted((size for size in pods if self._size < size <= largest), reverse=True):
             at_least += pods[size]
             wanted = _SPARE * at_least if any(size <= one < 2 * size for one in nodes) else _SPARE
-            if self._whole(driver, size) + len(state.fill.some_in_use(driver, size, 0, wanted + 1)) <= wanted:
+            if self._nodes_for(driver, size, wanted) <= wanted:
                 return size
         return 0

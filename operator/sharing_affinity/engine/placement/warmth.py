@@ -9,7 +9,8 @@ The devices of a model that other pods need more count as cold, and come last.
 
 All that scatters pods, and larger ones need whole nodes. So a cold start may have to leave the last whole
 node. While :mod:`room` is short, :mod:`waste` decides instead, with two additions: a warm device is worth a
-little, except on a whole node, and a node that is large enough for the larger pods costs a little more.
+little, except on a whole node or when no room is left. And a node that is large enough for the larger
+pods costs a little more.
 """
 
 from __future__ import annotations
@@ -176,7 +177,11 @@ class Warmth:
             return NOTHING
         if larger := self._room.short_for:
             size, is_whole = self._room.of(node.meta.name)
-            share = 0 if is_whole and size >= larger else len(warm) / (len(warm) + len(cold))
+            share = (
+                0
+                if self._room.is_used_up or (is_whole and size >= larger)
+                else len(warm) / (len(warm) + len(cold))
+            )
             return Cost(waste=_LARGE_NODE * (size >= larger) - _WARM * share)
         name = node.meta.name
         if self._pressures and (

@@ -248,6 +248,16 @@ def test_a_waiting_pod_counts_unless_no_node_is_large_enough():
     assert w.use("s1-1")[:4] == "n000"
 
 
+def test_a_warm_device_counts_while_a_larger_pod_would_still_find_a_node():
+    w = seasoned(4, each=4)
+    for subnet in ("s0-0", "s0-1", "s1-0"):
+        w.start(subnet)
+    w.start("big", on="n003", count=4)
+    assert w.use("s1-1") == "n001/d1"
+    w.start("big-too", count=4)
+    assert w.use("s1-1")[:4] == "n000"
+
+
 def test_pods_of_one_size_do_not_restrain_each_other():
     w = Warm(4, each=4, exclusive=True)
     w.end(*[w.start(subnet, count=4) for subnet in "ABCD"])
