@@ -82,7 +82,10 @@ class Contest:
         self._spreads = not self._limited or used < limit
         self._demand = Demand(attempt)
         self._warmth = warmth_of(attempt, supplies) if attempt.state.last_settings.by_pool else None
-        self._corrected, self._drawn = 0, 0 if len(attempt.state.nodes) > ALL_NODES else inf
+        self._corrected = 0
+        """How many searches found worse last settings than the index promised."""
+        self._drawn = 0 if len(attempt.state.nodes) > ALL_NODES else inf
+        """Nodes are drawn again at this many corrections. A small cluster has all its nodes scored."""
         self.agreements: dict[str, int] = {}
         """By node, the points for preferred keys that :meth:`scores` found."""
         self.costs: dict[str, Cost] = {}

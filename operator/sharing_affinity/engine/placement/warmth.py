@@ -52,9 +52,11 @@ class Cost(NamedTuple):
 
     cold: int = 0
     spared: float = 0
-    """How much other pods need the node: for its model, or without end as the last whole one."""
+    """Steps of pressure on the node's model. Infinite for a last whole node that has to stay so."""
     retention: float = 0.0
+    """That of the setting which is replaced. For a warm start, the negative of the device's."""
     waste: float = 0.0
+    """What is added to the waste while room is short. The other fields are 0 then."""
 
 
 NOTHING: Final = Cost()
@@ -138,10 +140,8 @@ class Warmth:
             if (settings := self._settings.get(id(way))) is None:
                 continue
             known, spec, ranked = way.matches[0].where.places, way.spec, []
-            joins, wanted = (
-                may_join and node.meta.name in supply.packed,
-                0 if spec.mode == "All" else spec.count,
-            )
+            joins = may_join and node.meta.name in supply.packed
+            wanted = 0 if spec.mode == "All" else spec.count
             for one in pools:
                 driver, pool = one.pool.id
                 if (place := known.get((driver, pool))) is None:
@@ -175,19 +175,17 @@ class Warmth:
     def _cost(self, node: Node, warm: Sequence[float], cold: Sequence[float]) -> Cost:
         if not warm and not cold:
             return NOTHING
+        name, count = node.meta.name, len(warm) + len(cold)
         if larger := self._room.short_for:
-            size, is_whole = self._room.of(node.meta.name)
-            share = (
-                0
-                if self._room.is_used_up or (is_whole and size >= larger)
-                else len(warm) / (len(warm) + len(cold))
-            )
+            size, is_whole = self._room.of(name)
+            is_worthless = self._room.is_used_up or (is_whole and size >= larger)
+            share = 0 if is_worthless else len(warm) / count
             return Cost(waste=_LARGE_NODE * (size >= larger) - _WARM * share)
-        name = node.meta.name
-        if self._pressures and (
-            steps := sum(max(p.on(name) - least, 0) // _PRESSURE_STEP for p, least in self._pressures)
-        ):
-            return Cost(len(warm) + len(cold), steps, max(cold) if cold else min(warm))
+        steps = 0.0
+        for pressures, least in self._pressures:
+            steps += max(pressures.on(name) - least, 0) // _PRESSURE_STEP
+        if steps:
+            return Cost(count, steps, max(cold) if cold else min(warm))
         if not cold:
             return Cost(0, 0, min(warm))
         return Cost(len(cold), inf if self._room.keeps_whole(name) else 0, max(cold))
