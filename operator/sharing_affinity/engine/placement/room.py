@@ -11,14 +11,15 @@ the node has few of the clean devices. Without it, a small cluster would lack de
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Final
 
+from sharing_affinity.api import Node
 from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.state.large_pods import ALL
+from sharing_affinity.engine.state.large_pods import ALL, Requests
 
 _SPARE: Final = 2
+_NOT_SHORT: Final = 0, (0, 0)
 _FEW: Final = 8
 """A node has few of the clean devices if there are over this many times as many."""
 _DAY: Final = 25 * 3600.0
@@ -33,10 +34,13 @@ class Room:
         self._drivers, self._size, self._clean = drivers, size, clean
         self._state.fill.refresh()
         self._kept: dict[int, bool] = {}
-        self.short_for = max(map(self._short_for, drivers))
-        """The largest size of pod for which room is short, or 0."""
-        self.is_used_up = not (self.short_for and any(self._nodes_for(d, self.short_for, 0) for d in drivers))
-        """While room is short: whether no node has any."""
+        self.short_for, self._largest = max(map(self._short_for, drivers))
+        """The largest size of pod for which room is short, or 0, and the largest requests of such a pod."""
+
+    def suits_largest(self, node: Node) -> bool:
+        """Check whether an empty node would have the CPU and memory for the largest pod that lacks room."""
+        cpu, memory = self._largest
+        return node.allocatable.get("cpu", 0) >= cpu and node.allocatable.get("memory", 0) >= memory
 
     def of(self, node: str) -> tuple[int, bool]:
         """The number of a node's devices, and whether all are clean."""
@@ -70,23 +74,19 @@ class Room:
         types = self._state.fill.whole.items()
         return sum(len(names) for one, names in types if one.driver == driver and one.devices >= size)
 
-    def _nodes_for(self, driver: str, size: int, most: int) -> int:
-        """Count the nodes with so many clean devices, until they are over ``most``."""
-        return self._whole(driver, size) + len(self._state.fill.some_in_use(driver, size, 0, most + 1))
-
-    def _short_for(self, driver: str) -> int:
-        state, pods = self._state, Counter[int]()
-        if not (counts := state.large_pods.counts()):
-            return 0
+    def _short_for(self, driver: str) -> tuple[int, Requests]:
+        state, pods = self._state, dict[int, list[Sequence[Requests]]]()
+        if not (by_size := state.large_pods.by_size()):
+            return _NOT_SHORT
         nodes = state.fill.sizes(driver)
         largest = max(nodes, default=0)
-        for (name, size), count in counts.items():
+        for (name, size), requests in by_size.items():
             if self._matches(name, driver):
-                pods[largest if size >= ALL else size] += count
+                pods.setdefault(largest if size >= ALL else size, []).append(requests)
         at_least = 0
         for size in sorted((size for size in pods if self._size < size <= largest), reverse=True):
-            at_least += pods[size]
+            at_least += sum(map(len, pods[size]))
             wanted = _SPARE * at_least if any(size <= one < 2 * size for one in nodes) else _SPARE
-            if self._nodes_for(driver, size, wanted) <= wanted:
-                return size
-        return 0
+            if self._whole(driver, size) + len(state.fill.some_in_use(driver, size, 0, wanted + 1)) <= wanted:
+                return size, max(requests[-1] for requests in pods[size])
+        return _NOT_SHORT

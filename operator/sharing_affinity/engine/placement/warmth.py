@@ -8,9 +8,9 @@ spare copies of a setting age.
 The devices of a model that other pods need more count as cold, and come last.
 
 All that scatters pods, and larger ones need whole nodes. So a cold start may have to leave the last whole
-node. While :mod:`room` is short, :mod:`waste` decides instead, with two additions: a warm device is worth a
-little, except on a whole node or when no room is left. And a node that is large enough for the larger
-pods costs a little more.
+node. While :mod:`room` is short, :mod:`waste` decides instead, with additions: a warm device is worth a
+little, except on a whole node. A node with enough devices for the larger pods costs more, and more again if
+it also has the CPU and memory for the largest.
 """
 
 from __future__ import annotations
@@ -38,7 +38,8 @@ from sharing_affinity.pools import PoolId
 
 _WARM: Final = 0.1
 _LARGE_NODE: Final = 0.2
-"""The two additions to waste, in devices. They come from the trace of `bench trace waiting`."""
+_LARGEST_NODE: Final = 0.5
+"""The additions to waste, in devices. They come from the trace of `bench trace waiting`."""
 _PRESSURE_STEP: Final = 0.5
 """Models whose pressures differ by less count as equally scarce."""
 _PATIENCE: Final = 100
@@ -178,9 +179,9 @@ class Warmth:
         name, count = node.meta.name, len(warm) + len(cold)
         if larger := self._room.short_for:
             size, is_whole = self._room.of(name)
-            is_worthless = self._room.is_used_up or (is_whole and size >= larger)
-            share = 0 if is_worthless else len(warm) / count
-            return Cost(waste=_LARGE_NODE * (size >= larger) - _WARM * share)
+            share = 0 if is_whole and size >= larger else len(warm) / count
+            needed = _LARGE_NODE + _LARGEST_NODE * self._room.suits_largest(node) if size >= larger else 0
+            return Cost(waste=needed - _WARM * share)
         steps = 0.0
         for pressures, least in self._pressures:
             steps += max(pressures.on(name) - least, 0) // _PRESSURE_STEP

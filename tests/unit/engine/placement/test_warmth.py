@@ -248,14 +248,14 @@ def test_a_waiting_pod_counts_unless_no_node_is_large_enough():
     assert w.use("s1-1")[:4] == "n000"
 
 
-def test_a_warm_device_counts_while_a_larger_pod_would_still_find_a_node():
-    w = seasoned(4, each=4)
+@pytest.mark.parametrize(("cores", "node"), [("8", "n001"), ("100", "n000")])
+def test_while_room_is_short_a_warm_device_counts_unless_the_largest_pod_needs_its_node(cores, node):
+    w = seasoned(3, each=4)
+    w.show(*[o.node(f"n00{n}", allocatable={"cpu": cpu}) for n, cpu in enumerate(("64", "128", "128"))])
     for subnet in ("s0-0", "s0-1", "s1-0"):
         w.start(subnet)
-    w.start("big", on="n003", count=4)
-    assert w.use("s1-1") == "n001/d1"
-    w.start("big-too", count=4)
-    assert w.use("s1-1")[:4] == "n000"
+    w.start("big", count=4, **o.cpu(cores))
+    assert w.use("s1-1")[:4] == node
 
 
 def test_pods_of_one_size_do_not_restrain_each_other():
