@@ -279,6 +279,13 @@ class PendingPods:
         group = self._group_of.get(key)
         return group.parking.answer if group is not None and group.stage is _Stage.PARKED else None
 
+    def lacks_answer(self, key: PodKey) -> bool:
+        """Whether a pod is new, or has only waited for its claims or for an evaluation."""
+        answer = self._group_of[key].parking.answer if key in self._group_of else None
+        return (
+            key in self._new or _awaits_evaluation(answer) or bool(answer and answer.reason is Reason.WAITING)
+        )
+
     def steady(self, likeness: Hashable, answer: Unplaced | NotServed, now: float) -> Unplaced | NotServed:
         """Give a new answer the free amounts of the last one, unless more has changed: see rule 7."""
         group = self._groups.get(likeness)

@@ -32,6 +32,23 @@ def test_recreate_keeps_all_devices_until_its_slowest_pod_has_gone(grace, slowes
     assert all(world.replica(name, "a", slots="4", revision="2") for name in ("web-2", "web-3"))
 
 
+@pytest.mark.parametrize(("late", "winner"), [(45, "web-1"), (105, "rival")])
+def test_a_device_is_kept_for_a_next_pod_whose_claim_is_late(late, winner):
+    world = Rolling()
+    world.declare("Deployment", replicas=1, strategy={"type": "Recreate"})
+    assert world.replica("web-0", "a", slots="4")
+    assert not world.start("rival", "r")
+    world.end("web-0")
+    pod = o.pod("web-1", created=format_time(world.now))
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-a", "controller": True}
+    pod["metadata"] |= {"ownerReferences": [owner], "labels": {"pod-template-hash": "a"}}
+    world.show(pod)
+    world.wait(late)
+    world.show(o.claim("web-1", "b"))
+    world.wait(2)
+    assert [name for name in ("web-1", "rival") if world.devices(name)] == [winner]
+
+
 def test_a_pod_that_outlasts_its_grace_period_is_no_progress():
     world = recreating(60)
     world.wait(60 + 30 + 12)

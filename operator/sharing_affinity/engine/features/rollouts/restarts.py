@@ -10,6 +10,7 @@
 4. The reservation ends `KEPT_FOR` seconds and minReadySeconds after the last progress, and `LONGEST` seconds
    after the pod has gone. Progress is a pod of the workload that ends or starts, or an ending pod of another
    workload on the device. So is a starting pod of a workload whose old pods have yet to leave the device.
+   While a next pod has not been tried with its claims, it lasts up to `UNTRIED` seconds longer.
 5. A namespace reserves no more devices than its lock limit allows.
 6. The pod of a Job reserves only for another project's controller of that Job, and not after a success. Until
    the Job has been read, its shares are reserved in the name of the Job, for no pod.
@@ -43,6 +44,7 @@ from sharing_affinity.locks import DeviceId, Hold
 
 KEPT_FOR: Final = 30.0
 LONGEST: Final = 900.0
+UNTRIED: Final = 60.0
 STARTING: Final = 300.0
 """Seconds for which a new pod that is not ready yet counts as progress."""
 
@@ -94,6 +96,13 @@ class KeptDevice(Reservation):
     def until(self) -> float:
         return min(self.progress.until + KEPT_FOR + self.progress.min_ready, self.left_at + LONGEST)
 
+    def is_over(self, now: float) -> bool:
+        if not (until := self.until()) <= now < min(until + UNTRIED, self.left_at + LONGEST):
+            return now >= until
+        state = self._state
+        pods = state.workload_objects.pods_of(self.owner)
+        return not any(state.pending.lacks_answer(pod.key) and not state.is_served(pod) for pod in pods)
+
     def finding(self) -> Finding:
         return Cause.KEPT_FOR_SUCCESSORS(values=f"{self.owner} is restarting")
 
@@ -102,7 +111,7 @@ class KeptDevice(Reservation):
         return {uid: one for uid, one in self.left.items() if all(one.pod_uid not in v for v in plans)}
 
     def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
-        if now >= self.until() or not self._without_victims():
+        if self.is_over(now) or not self._without_victims():
             return False
         if (key := (self.owner, self._node if self.owner.kind == "DaemonSet" else "")) not in cache:
             cache[key] = self._wants_pods(now)
@@ -341,7 +350,7 @@ class Restarts:
         if self._state.down_nodes:
             self._forget_down_nodes(now)
         self._follow_neighbours(now)
-        self._release([kept for kept in self._all() if now >= kept.until()])
+        self._release([kept for kept in self._all() if kept.is_over(now)])
         self._trim(now)
 
     def _follow_neighbours(self, now: float) -> None:
