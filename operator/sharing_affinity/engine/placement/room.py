@@ -5,6 +5,8 @@ Pods that run or wait now stand for those to come. Room is *short* for a size of
 * that needs over half of a node: while no more than two nodes have room for each pod of at least that size;
 * that needs less: while no more than two nodes have room at all.
 
+Pods of one size restrain each other only on several types of node, beside nodes that are partly in use.
+
 Otherwise a cold start leaves only the last whole node alone: if a larger pod has ended within a day, or if
 the node has few of the clean devices. Without it, a small cluster would lack devices for its settings.
 """
@@ -83,8 +85,10 @@ class Room:
         for (name, size), requests in by_size.items():
             if self._matches(name, driver):
                 pods.setdefault(largest if size >= ALL else size, []).append(requests)
-        at_least = 0
-        for size in sorted((size for size in pods if self._size < size <= largest), reverse=True):
+        at_least, smallest = 0, self._size + 1
+        if sum(one >= self._size for one in nodes) > 1 and state.fill.some_in_use(driver, 1, 0, 1):
+            smallest = self._size
+        for size in sorted((size for size in pods if smallest <= size <= largest), reverse=True):
             at_least += sum(map(len, pods[size]))
             wanted = _SPARE * at_least if any(size <= one < 2 * size for one in nodes) else _SPARE
             if self._whole(driver, size) + len(state.fill.some_in_use(driver, size, 0, wanted + 1)) <= wanted:

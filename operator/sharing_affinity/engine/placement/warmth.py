@@ -10,7 +10,7 @@ The devices of a model that other pods need more count as cold, and come last.
 All that scatters pods, and larger ones need whole nodes. So a cold start may have to leave the last whole
 node. While :mod:`room` is short, :mod:`waste` decides instead, with additions: a warm device is worth a
 little, except on a whole node. A node with enough devices for the larger pods costs more, and more again if
-it also has the CPU and memory for the largest.
+it also has the CPU and memory for the largest. The larger pods themselves get only the first addition.
 """
 
 from __future__ import annotations
@@ -177,6 +177,8 @@ class Warmth:
         if not warm and not cold:
             return NOTHING
         name, count = node.meta.name, len(warm) + len(cold)
+        if self._room.short_for == self.size:
+            return Cost(waste=-_WARM * len(warm) / count)
         if larger := self._room.short_for:
             size, is_whole = self._room.of(name)
             share = 0 if is_whole and size >= larger else len(warm) / count

@@ -112,9 +112,9 @@ class Fill:
             one: len(names) / self._types[one] for one, names in self.whole.items() if one.driver == driver
         }
 
-    def sizes(self, driver: str) -> set[int]:
-        """The numbers of devices that nodes have."""
-        return {one.devices for one in self._types if one.driver == driver}
+    def sizes(self, driver: str) -> list[int]:
+        """The number of devices of each type of node."""
+        return [one.devices for one in self._types if one.driver == driver]
 
     def _measure(self, node: Node) -> list[Devices]:
         by_driver: dict[str, list[Pool]] = {}

@@ -264,6 +264,13 @@ def test_pods_of_one_size_do_not_restrain_each_other():
     assert [w.start(subnet, count=4)[:4] for subnet in "CDBA"] == ["n002", "n003", "n001", "n000"]
 
 
+def test_while_room_is_short_waste_chooses_the_type_of_node_for_a_large_pod():
+    w = seasoned(3, each=4)
+    w.show(*[o.node(f"n00{n}", allocatable={"cpu": cpu}) for n, cpu in enumerate(("96", "128", "96"))])
+    w.start("s0-0", **o.cpu("8"))
+    assert w.start("big", count=4, **o.cpu("8"))[:4] == "n001"
+
+
 def test_while_room_is_short_a_pod_takes_a_small_node():
     w = Warm(3, each=4)
     for name in (f"small-{number}" for number in range(8)):
