@@ -16,13 +16,14 @@ from affinity_driver.json_types import JsonObject
 from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.metrics import Metrics
 from sharing_affinity.api import Extractor
+from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.api.reader import format_time, parse_time
 from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_rollout
 
 from .compare import differences, gates_of
 from .loop import Loop
 from .plan import Verb, Write, fence_ages, has_open_devices, keep_fence_age, plan
-from .slices import KEEPS_SETTING, METADATA_SLICES, RESOURCE_SLICES, Member, Pool, members, problems
+from .slices import METADATA_SLICES, RESOURCE_SLICES, Member, Pool, members, problems
 
 MAX_MESSAGE = 4096
 MANY_FAILURES = 5

@@ -18,6 +18,7 @@ from affinity_driver.json_types import JsonObject
 from affinity_driver.profiles.base import Device
 from sharing_affinity.api import Extractor, names, quantity
 from sharing_affinity.api.extractors import extractor_problems
+from sharing_affinity.api.last_settings import KEEPS_SETTING
 
 _T = TypeVar("_T")
 
@@ -26,7 +27,6 @@ METADATA_SLICES = f"/apis/{names.API_VERSION}/{names.SLICE_PLURAL}"
 MAX_DEVICES, MAX_DEVICES_TAINTED = 128, 64
 """Devices in one ResourceSlice; fewer if any has taints or attributes with lists (resource/v1/types.go)."""
 MAX_NAME = 253
-KEEPS_SETTING = "keepsSetting"
 _LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 MAX_ATTRIBUTES = 32
 MAX_TAINTS = 16

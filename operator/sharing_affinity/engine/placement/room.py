@@ -5,10 +5,10 @@ Pods that run or wait now stand for those to come. Room is *short* for a size of
 * that needs over half of a node: while no more than two nodes have room for each pod of at least that size;
 * that needs less: while no more than two nodes have room at all.
 
-Pods of one size restrain each other only on several types of node, beside nodes that are partly in use.
+A pod's own size counts too, if several types of node are large enough and some node is partly in use.
 
-Otherwise a cold start leaves only the last whole node alone: if a larger pod has ended within a day, or if
-the node has few of the clean devices. Without it, a small cluster would lack devices for its settings.
+While room is not short, a cold start still avoids the last whole node if a larger pod has ended within a day,
+or if that node has few of the clean devices. Otherwise a small cluster would lack devices for its settings.
 """
 
 from __future__ import annotations

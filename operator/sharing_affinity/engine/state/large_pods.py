@@ -21,6 +21,7 @@ Requests = tuple[int, int]
 ALL: Final = 1 << 16
 """The number in a request for all devices."""
 _ENDED: Final = 16
+"""Maximum number of sizes in `LargePods.ended`."""
 
 
 class LargePods:

@@ -45,6 +45,7 @@ from sharing_affinity.locks import DeviceId, Hold
 KEPT_FOR: Final = 30.0
 LONGEST: Final = 900.0
 UNTRIED: Final = 60.0
+"""Seconds that a reservation waits for a next pod which has had no decision yet."""
 STARTING: Final = 300.0
 """Seconds for which a new pod that is not ready yet counts as progress."""
 
