@@ -154,7 +154,10 @@ spec:
                   maxItems: 8
                   items:
                     type: object
-                    required: [name, expression]
+                    required: [name]
+                    x-kubernetes-validations:
+                      - rule: has(self.field) != has(self.expression)
+                        message: exactly one of field and expression must be set
                     properties:
                       name:
                         description: The affinity key; unique within the list.
@@ -175,6 +178,18 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 63
+                      field:
+                        description: |-
+                          The field of the configuration's parameters that has the value of the key, such as `subnet`
+                          or `network.vlan`. It is a string, a number or a boolean. If it is absent, null or empty, the
+                          configuration does not set the key. Set either this or `expression`.
+                        type: string
+                        maxLength: 1023
+                        x-kubernetes-validations:
+                          - rule: self.matches('^[-A-Za-z0-9_/]{1,63}([.][-A-Za-z0-9_/]{1,63}){0,15}$')
+                            message: >-
+                              must be the name of a field in the parameters, such as subnet, or up to 16 names with
+                              dots between them, such as network.vlan; for anything else, write an expression
                       expression:
                         description: |-
                           CEL over `parameters`, the parameters of one opaque configuration of this group and kind. It

@@ -16,11 +16,11 @@ spec:
     - name: strategy
       kind: GpuConfig
       default: TimeSlicing
-      expression: parameters.?sharing.?strategy.orValue("")
+      field: sharing.strategy
     - name: interval
       kind: GpuConfig
       default: Default
-      expression: parameters.?sharing.?timeSlicingConfig.?interval.orValue("")
+      field: sharing.timeSlicingConfig.interval
     - name: parts
       kind: GpuConfig
       default: "1"

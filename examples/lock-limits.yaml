@@ -14,7 +14,7 @@ spec:
     - name: subnet
       apiGroup: nic.sharingaffinity.dev
       kind: NICConfig
-      expression: parameters.?subnet.orValue("")
+      field: subnet
   lockLimits:
     default: 1 # devices for each namespace
     namespaces: {kube-system: 8} # exceptions

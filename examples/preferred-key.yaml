@@ -15,11 +15,11 @@ spec:
     - name: subnet
       apiGroup: nic.sharingaffinity.dev
       kind: NICConfig
-      expression: parameters.?subnet.orValue("")
+      field: subnet
     - name: vlan
       apiGroup: nic.sharingaffinity.dev
       kind: NICConfig
-      expression: 'has(parameters.vlan) ? string(parameters.vlan) : ""'
+      field: vlan
       preferred: true
 ---
 apiVersion: resource.k8s.io/v1

@@ -12,7 +12,7 @@ spec:
     - name: subnet
       apiGroup: nic.sharingaffinity.dev
       kind: NICConfig
-      expression: parameters.?subnet.orValue("")
+      field: subnet
   shareWithin: Namespace
 ---
 apiVersion: v1

@@ -10,7 +10,7 @@ spec:
   sharingAffinity:
     - name: subnet
       kind: NICConfig
-      expression: parameters.?subnet.orValue("") # reads the setting from a claim
+      field: subnet # the field of a claim's parameters that has the setting
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate

@@ -35,6 +35,7 @@ from kubernetes_cel.memory import Memo, Memory
 from sharing_affinity.api import DeviceConfig, Extractor, names
 from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.config_fields import VARIABLES as VARIABLES
+from sharing_affinity.api.extractors import FieldExtractor
 from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten
 
 _EVALUATION: Final = 250
@@ -227,8 +228,16 @@ class CelEvaluator:
             return NOT_READ
         outcome = program.run(dict.fromkeys(VARIABLES, parameters), cost_limit=names.POOL_COST_BUDGET)
         if outcome.error is not None:
-            return Evaluation(None, outcome.error.kind, cut(str(outcome.error), _MESSAGE), outcome.cost)
+            problem = field_problem(extractor) or cut(str(outcome.error), _MESSAGE)
+            return Evaluation(None, outcome.error.kind, problem, outcome.cost)
         return Evaluation(sys.intern(str(outcome.value)), cost=outcome.cost)
+
+
+def field_problem(extractor: Extractor) -> str:
+    """Name the only error that a ``field`` can have, without the words of CEL. Empty for an expression."""
+    if not isinstance(extractor, FieldExtractor):
+        return ""
+    return f'field "{extractor.field}" must be a string, a number or a boolean, and in no list'
 
 
 def in_scope_configs(configs: Iterable[DeviceConfig], driver: str, request: str) -> tuple[DeviceConfig, ...]:

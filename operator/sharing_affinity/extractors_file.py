@@ -6,8 +6,9 @@
         kind: NICConfig
         expression: parameters.subnetID
 
-The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``default`` and
-``preferred`` in its entries, and ``configPrecedence`` beside them. Every mistake is reported with its line.
+The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``field``,
+``default`` and ``preferred`` in its entries, and ``configPrecedence`` beside them. Every mistake is reported
+with its line.
 """
 
 from __future__ import annotations
@@ -20,7 +21,16 @@ import yaml
 
 from sharing_affinity.api import Extractor, names
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
-from sharing_affinity.api.extractors import ANY, DEFAULT, LAST, PRECEDENCE, PREFERRED, extractor_problems
+from sharing_affinity.api.extractors import (
+    ANY,
+    DEFAULT,
+    LAST,
+    PRECEDENCE,
+    PREFERRED,
+    FieldExtractor,
+    expression_for,
+    extractor_problems,
+)
 from sharing_affinity.extraction import CelEvaluator
 
 FIELD = "sharingAffinity"
@@ -73,11 +83,14 @@ def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterato
         return
     for entry in entries.value:
         fields = _fields(entry)
-        if fields.keys() - set(optional) != {"name", "expression"}:
-            yield (
-                _line(entry),
-                f"an entry needs the fields name and expression, and can have {', '.join(optional)}",
+        source = "field" if of_driver and "field" in fields else "expression"
+        if fields.keys() - set(optional) != {"name", source}:
+            needed = (
+                "a name, and either a field or an expression"
+                if of_driver
+                else "the fields name and expression"
             )
+            yield _line(entry), f"an entry needs {needed}, and can have {', '.join(optional)}"
         elif (preferred := fields.pop(PREFERRED, None)) is not None and _flag(preferred) is None:
             yield _line(preferred), f"{PREFERRED}: must be true or false"
         elif wrong := [name for name, value in fields.items() if value.tag != "tag:yaml.org,2002:str"]:
@@ -86,7 +99,15 @@ def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterato
             texts = {field: value.value for field, value in fields.items()}
             group, kind = texts.get("apiGroup", ANY), texts.get("kind", ANY)
             rules = texts.get(DEFAULT, ""), precedence is not None, bool(_flag(preferred))
-            found[_line(entry)] = Extractor(texts["name"], texts["expression"], group, kind, *rules)
+            name, text = texts["name"], texts[source]
+            try:
+                found[_line(entry)] = (
+                    FieldExtractor(name, expression_for(text), group, kind, *rules, text)
+                    if source == "field"
+                    else Extractor(name, text, group, kind, *rules)
+                )
+            except ValueError as error:
+                yield _line(fields[source]), f"{source}: {error}"
 
 
 def _extractor_problems(found: dict[int, Extractor]) -> Iterator[tuple[int, str]]:

@@ -164,6 +164,16 @@ spec:
                       x-kubernetes-validations:
                       - message: an expression has at most 10240 bytes of UTF-8
                         rule: bytes(self).size() <= 10240
+                    field:
+                      description: |-
+                        The field of the configuration's parameters that has the value of the key, such as `subnet`
+                        or `network.vlan`. It is a string, a number or a boolean. If it is absent, null or empty, the
+                        configuration does not set the key. Set either this or `expression`.
+                      maxLength: 1023
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be the name of a field in the parameters, such as subnet, or up to 16 names with dots between them, such as network.vlan; for anything else, write an expression
+                        rule: self.matches('^[-A-Za-z0-9_/]{1,63}([.][-A-Za-z0-9_/]{1,63}){0,15}$')
                     kind:
                       description: Kind of the opaque configurations that are read. "*", the default, stands for all.
                       maxLength: 63
@@ -182,8 +192,10 @@ spec:
                       type: boolean
                   required:
                   - name
-                  - expression
                   type: object
+                  x-kubernetes-validations:
+                  - message: exactly one of field and expression must be set
+                    rule: has(self.field) != has(self.expression)
                 maxItems: 8
                 type: array
                 x-kubernetes-list-map-keys:

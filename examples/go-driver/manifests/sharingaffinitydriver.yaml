@@ -7,5 +7,5 @@ spec:
     - name: band
       apiGroup: radio.example.com
       kind: RadioConfig
-      expression: parameters.?band.orValue("")
+      field: band
       default: uhf

@@ -1,11 +1,12 @@
 """Which fields of a config an extractor reads, and which of them a config has misspelt.
 
 Users with one namespace may not read extractors, so messages have to name the fields. They are taken from the
-syntax of the expression. That is enough for advice, and no decision depends on it.
+syntax of the expression. That is enough for advice and hints, and no lock depends on it.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from functools import lru_cache
@@ -57,6 +58,21 @@ def fields_of(expression: str) -> tuple[Field, ...]:
         return ()
     outer = {field.path[:end] for field in found for end in range(len(field.path))}
     return tuple(islice((field for field in found if field.path not in outer), _COMPARED))
+
+
+def plain_field(expression: str) -> str:
+    """Return the ``field`` that can replace an expression, or "" if it does more than read one value."""
+    found = fields_of(expression)
+    if len(found) != 1 or not all(name.isidentifier() for name in found[0].path):
+        return ""
+    field = ".".join(found[0].path)
+    plain, optional = f"parameters.{field}", f"parameters.?{field.replace('.', '.?')}"
+    forms = {plain, f"string({plain})", f'{optional}.orValue("")', f'string({optional}.orValue(""))'}
+    for guard in (f"has({plain})", f"{optional}.hasValue()"):
+        forms |= {f'{guard}?{plain}:""', f'{guard}?string({plain}):""', f'string({guard}?{plain}:"")'}
+    forms.add(f'{optional}.orValue(null)==null?"":string({plain})')
+    text = re.sub(r"(?<![.?\w])object\b", "parameters", expression.replace("'", '"'))
+    return field if re.sub(r'("[^"]*")|\s+', r"\1", text) in forms else ""
 
 
 def _fields(node: Expr, conditions: tuple[Condition, ...]) -> Iterator[Field]:

@@ -7,16 +7,17 @@ of the KEP has neither field: there the expression tells configs apart.
 
 A SharingAffinityDriver describes a driver that was written without sharing affinity. So it can also say what
 the driver does without a config (``default``), and with several (``configPrecedence``). With
-``preferred``, a key only orders devices.
+``preferred``, a key only orders devices. It can name a ``field`` in place of an ``expression``.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from typing import Any, Final
 
 from sharing_affinity.api import names
@@ -24,6 +25,7 @@ from sharing_affinity.api.reader import Reader
 
 ANY: Final = "*"
 FIELDS: Final = ("name", "apiGroup", "kind", "expression")
+FIELD: Final = "field"
 DEFAULT: Final = "default"
 PRECEDENCE: Final = "configPrecedence"
 PREFERRED: Final = "preferred"
@@ -34,6 +36,13 @@ MAX_GROUP: Final = 253
 MAX_KIND: Final = 63
 _NAME = re.compile(r"([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?")
 _GROUP = re.compile(r"\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_PATH = re.compile(r"[-A-Za-z0-9_/]{1,63}(\.[-A-Za-z0-9_/]{1,63}){0,15}")
+_IDENTIFIER = re.compile(r"(?!(in|true|false|null)$)[A-Za-z_][A-Za-z0-9_]*")
+FIELD_OR_EXPRESSION: Final = "exactly one of field and expression must be set"
+FIELD_FORM: Final = (
+    "must be the name of a field in the parameters, such as subnet, or up to 16 names with dots between "
+    "them, such as network.vlan; for anything else, write an expression"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +69,44 @@ class Extractor:
     def as_json(self) -> dict[str, Any]:
         """The entry of ``sharingAffinity``. Defaults are left out: older servers drop fields they do not
         know."""
-        fields = {"apiGroup": self.api_group, "kind": self.kind}
-        chosen = {name: value for name, value in fields.items() if value != ANY}
+        types = {"apiGroup": self.api_group, "kind": self.kind}
+        chosen = {name: value for name, value in types.items() if value != ANY}
         default = {DEFAULT: self.default} if self.default else {}
         preferred = {PREFERRED: True} if self.preferred else {}
         return {"name": self.name, **chosen, "expression": self.expression, **default, **preferred}
+
+
+@dataclass(frozen=True, slots=True)
+class FieldExtractor(Extractor):
+    """An extractor that was written with a ``field``. Its expression is that of :func:`expression_for`."""
+
+    field: str = ""
+
+    def as_json(self) -> dict[str, Any]:
+        return dict(
+            (FIELD, self.field) if name == "expression" else (name, value)
+            for name, value in Extractor.as_json(self).items()
+        )
+
+
+def expression_for(field: str) -> str:
+    """Return the expression that a ``field`` stands for. Raises `ValueError` if it is no path of names.
+
+    A text, number or boolean becomes a string. Null counts as absent, as in a driver that decodes JSON.
+    """
+    if not _PATH.fullmatch(field):
+        raise ValueError(FIELD_FORM)
+    optional = plain = "parameters"
+    for name in field.split("."):
+        is_name = _IDENTIFIER.fullmatch(name)
+        optional += f".?{name}" if is_name else f"[?{json.dumps(name)}]"
+        plain += f".{name}" if is_name else f"[{json.dumps(name)}]"
+    return f'{optional}.orValue(null) == null ? "" : string({plain})'
+
+
+def expanded(extractor: Extractor) -> Extractor:
+    """Return the same extractor, written with an expression."""
+    return Extractor(*(getattr(extractor, attribute.name) for attribute in fields(Extractor)))
 
 
 def read_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
@@ -79,7 +121,7 @@ def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extrac
         unsupported.append(f"{spec.at(PRECEDENCE)}: {precedence}")
     return tuple(
         replace(
-            _read(entry, unsupported, DEFAULT, PREFERRED),
+            _read(entry, unsupported, FIELD, DEFAULT, PREFERRED),
             default=entry.text(DEFAULT),
             last_only=precedence == LAST,
             preferred=entry.flag(PREFERRED),
@@ -90,9 +132,17 @@ def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extrac
 
 def _read(entry: Reader, unsupported: list[str], *more_fields: str) -> Extractor:
     unsupported.extend(entry.unknown(*FIELDS, *more_fields))
-    name, expression = entry.text("name", None), entry.text("expression", None)
-    group, kind = entry.text("apiGroup") or ANY, entry.text("kind") or ANY
-    return Extractor(sys.intern(name), sys.intern(expression), sys.intern(group), sys.intern(kind))
+    name = sys.intern(entry.text("name", None))
+    group, kind = sys.intern(entry.text("apiGroup") or ANY), sys.intern(entry.text("kind") or ANY)
+    if FIELD in more_fields and entry.has(FIELD) == entry.has("expression"):
+        raise entry.fail("", FIELD_OR_EXPRESSION)
+    if FIELD not in more_fields or not entry.has(FIELD):
+        return Extractor(name, sys.intern(entry.text("expression", None)), group, kind)
+    field = entry.text(FIELD, None)
+    try:
+        return FieldExtractor(name, sys.intern(expression_for(field)), group, kind, field=field)
+    except ValueError as error:
+        raise entry.fail(FIELD, str(error)) from None
 
 
 def same_extractors(one: Iterable[Extractor], other: Iterable[Extractor]) -> bool:

@@ -5,14 +5,15 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from functools import lru_cache
 from hashlib import sha256
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import names
+from sharing_affinity.api.config_fields import plain_field
 from sharing_affinity.api.errors import BadObject
-from sharing_affinity.api.extractors import Extractor
+from sharing_affinity.api.extractors import Extractor, expanded
 from sharing_affinity.api.keys import NAMESPACE_KEY, KeyMap, cut, key_map
 from sharing_affinity.api.reader import Reader
 
@@ -50,7 +51,14 @@ def setting_of(lock: KeyMap) -> KeyMap:
 
 @lru_cache(maxsize=64)
 def extractors_hash(extractors: tuple[Extractor, ...]) -> str:
-    return sha256(json.dumps(list(map(astuple, extractors))).encode()).hexdigest()[:16]
+    """Tell extractors apart whose values may differ. All ways to read one field count as the same."""
+    return sha256(json.dumps([astuple(_in_one_form(e)) for e in extractors]).encode()).hexdigest()[:16]
+
+
+def _in_one_form(extractor: Extractor) -> Extractor:
+    field = plain_field(extractor.expression)
+    text = f'parameters.?{field.replace(".", ".?")}.orValue("")' if field else extractor.expression
+    return replace(expanded(extractor), expression=text)
 
 
 def read_stored_settings(raw: object) -> StoredSettings | None:

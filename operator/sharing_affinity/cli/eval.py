@@ -94,16 +94,13 @@ def run(args: argparse.Namespace) -> int:
     if args.expression is not None:
         answers = [evaluate(environment, {"expression": args.expression}, value)]
     else:
-        answers = [
-            evaluate(
-                environment,
-                {"slice": s.meta.name, "key": e.name, "expression": e.expression},
-                value,
-                applies=not isinstance(value, dict) or e.reads(value),
-            )
-            for s in slices
-            for e in s.extractors
-        ]
+        answers = []
+        for name, extractor in ((s.meta.name, e) for s in slices for e in s.extractors):
+            head = {"slice": name, "key": extractor.name, "expression": extractor.expression}
+            applies = not isinstance(value, dict) or extractor.reads(value)
+            answers.append(answer := evaluate(environment, head, value, applies=applies))
+            if "error" in answer and (problem := extraction.field_problem(extractor)):
+                answer["error"]["message"] = problem
     for answer in answers:
         print(_json(answer) if args.output == "json" else _text(answer))
     return FINDINGS if any("error" in answer for answer in answers) else GOOD

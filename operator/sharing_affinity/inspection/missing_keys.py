@@ -48,7 +48,7 @@ def as_json(found: RequestKeys) -> dict[str, Any]:
         "keys": dict(extraction.keys) if isinstance(extraction, Extracted) else None,
         "missing": list(missing),
         "problem": "" if isinstance(extraction, Extracted | Unsatisfied) else extraction.message,
-        "extractors": [extractor.as_json() for extractor in found.extractors],
+        "extractors": [{**one.as_json(), "expression": one.expression} for one in found.extractors],
         "configs": configs,
         **({PRECEDENCE: LAST} if any(extractor.last_only for extractor in found.extractors) else {}),
     }
@@ -74,7 +74,10 @@ def lines(request: Mapping[str, Any]) -> Iterable[str]:
         if extractor["name"] in request["missing"] or request["problem"]:
             kind = ".".join(extractor[part] for part in ("kind", "apiGroup") if part in extractor)
             shown = shorten(" ".join(extractor["expression"].split()), 300)
-            yield f"key {extractor['name']} is read {f'from {kind} ' if kind else ''}with: {shown}"
+            if "field" in extractor:
+                yield f'key {extractor["name"]} is the field "{extractor["field"]}"{kind and f" of {kind}"}'
+            else:
+                yield f"key {extractor['name']} is read {f'from {kind} ' if kind else ''}with: {shown}"
     if not request["problem"]:
         extractors = [found for found in request["extractors"] if found["name"] in request["missing"]]
         for config in applying:

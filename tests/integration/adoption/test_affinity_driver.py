@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from harness.admission import write_past_the_fence
 from harness.adopted import DRIVERS, RULES, conditions, is_ready, rule
@@ -130,6 +131,22 @@ def test_other_extractors_under_running_pods(
     site.run("a-2", "a")
     site.until_bound("a-2")
     assert site.allocation("a-2") == site.allocation("a")
+
+    field = {"name": "subnet", "field": "subnet"}
+    assert extractors("apply", field)[0] == 0
+    path = f"{DRIVERS}/{site.driver}"
+    assert site.cluster.request("GET", path)["spec"]["sharingAffinity"] == [field]
+    for name, subnet in (("number", 1090), ("text", "1090"), ("a-3", "a")):
+        site.run(name, subnet)
+        site.until_bound(name)
+    assert site.allocation("number") == site.allocation("text") != site.allocation("a-3")
+    assert site.allocation("a-3") == site.allocation("a")
+    for wrong, said in (
+        ({**SUBNET, **field}, "exactly one of"),
+        ({**field, "field": "a[0]"}, "network.vlan"),
+    ):
+        with pytest.raises(ApiError, match=said):
+            site.cluster.request("PATCH", path, {"spec": {"sharingAffinity": [wrong]}}, content_type=MERGE)
 
 
 def test_extractors_that_do_not_compile_fence_nothing(operator: Process, site: Site) -> None:

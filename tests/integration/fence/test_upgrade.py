@@ -1,7 +1,6 @@
 """The policy on tolerations had a ConfigMap as its parameter. Upgrade, rollback and the last step of the
 upgrade never admit a claim that tolerates the fence. Neither they nor a reinstall freeze a policy."""
 
-import functools
 from contextlib import ExitStack
 
 import pytest
@@ -10,39 +9,26 @@ from harness.admission import may_allocate, may_tolerate
 from harness.adopted import contend
 from harness.background import Background
 from harness.health import doctor, doctor_once_fenced
-from harness.operator import ACCOUNT, SYSTEM, Site, eventually, running
+from harness.operator import SYSTEM, eventually
+from harness.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
 
-from e2e import helm, local, revisions
+from e2e import revisions
 from e2e.product import ROOT
 
 WITH_CONFIG_MAP = "adbb6aa"
-HELM = f"sharing-affinity --namespace {SYSTEM} --force-conflicts"
-UPGRADE = f"helm upgrade --install --create-namespace --take-ownership {HELM} charts/sharing-affinity"
-APPLY = "kubectl apply --server-side -k manifests/overlays/local"
 REMOVE = "kubectl delete -k manifests/policies"
 
 
 @pytest.mark.parametrize(
     ("install", "roll_back"),
-    [(APPLY, APPLY), pytest.param(UPGRADE, f"helm rollback {HELM}", marks=pytest.mark.long)],
+    [(APPLY, APPLY), pytest.param(UPGRADE, ROLL_BACK, marks=pytest.mark.long)],
     ids=["kubectl", "helm"],
 )
 def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, roll_back):
     cluster, old = own_control_plane, revisions.extract(WITH_CONFIG_MAP, tmp_path)
-    run = functools.partial(manual.run, cluster, programs=[helm.program()])
-    cluster.kubectl("delete", "-k", str(ROOT / "crds"))
-
-    def change_to(tree, script):
-        run(script, checkout=tree)
-        operator.close()
-        kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)
-        code = () if tree == ROOT else ("env", f"PYTHONPATH={tree}/operator")
-        operator.enter_context(running(kubeconfig, "--fence-settle=1", "--cool-down=1", wrapper=code))
 
     def adopt(name):
-        cluster.kubectl("create", "namespace", name)
-        local.wait_usable(cluster, name)
-        site = Site(cluster, name)
+        site = installation.site(name)
         contend(site)
         eventually(f"the class of {name} to be listed", lambda: not may_tolerate(site))
         return site
@@ -50,7 +36,9 @@ def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, 
     def advice():
         return doctor(cluster.kubeconfig)["unknown"].get("policies", "")
 
-    with ExitStack() as operator:
+    with ExitStack() as operators:
+        installation = Installation(cluster, operators, "--cool-down=1")
+        run, change_to = installation.run, installation.change_to
         change_to(old, install)
         first = adopt("first")
         with Background("claims", lambda _: may_tolerate(first), pause=0.05) as asking:

@@ -3,45 +3,30 @@
 One driver is adopted, one publishes the field itself, and one gets only the field from an administrator.
 """
 
-import functools
 from contextlib import ExitStack
 
 import pytest
 from compatibility import manual
-from harness.operator import ACCOUNT, MERGE, SUBNET, SYSTEM, Site, eventually, running
+from harness.operator import MERGE, SUBNET, eventually
+from harness.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
 
-from e2e import helm, local, revisions
+from e2e import revisions
 from e2e.demo import POOLS
 from e2e.product import METADATA, ROOT
 
 pytestmark = pytest.mark.long
 
-HELM = f"sharing-affinity --namespace {SYSTEM} --force-conflicts"
-UPGRADE = f"helm upgrade --install --create-namespace --take-ownership {HELM} charts/sharing-affinity"
-APPLY = "kubectl apply --server-side -k manifests/overlays/local"
-
 
 @pytest.mark.parametrize(
     ("install", "roll_back"),
-    [(APPLY, APPLY), (UPGRADE, f"helm rollback {HELM}"), (APPLY, "")],
+    [(APPLY, APPLY), (UPGRADE, ROLL_BACK), (APPLY, "")],
     ids=["kubectl", "helm", "only-the-image"],
 )
 def test_the_earlier_operator_keeps_the_locks_and_allocates(own_control_plane, tmp_path, install, roll_back):
     cluster, old = own_control_plane, revisions.extract("3222afc2", tmp_path)
-    run = functools.partial(manual.run, cluster, programs=[helm.program()])
-    cluster.kubectl("delete", "-k", str(ROOT / "crds"))
-
-    def change_to(tree, script):
-        run(script, checkout=tree)
-        operator.close()
-        kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)
-        code = () if tree == ROOT else ("env", f"PYTHONPATH={tree}/operator")
-        operator.enter_context(running(kubeconfig, "--fence-settle=1", wrapper=code))
 
     def new_site(name, **pool):
-        cluster.kubectl("create", "namespace", name)
-        local.wait_usable(cluster, name)
-        site = Site(cluster, name)
+        site = installation.site(name)
         site.starts_pods = True
         site.publish(site.node("n1"), ["eth1", "eth2", "eth3"], **pool)
         return site
@@ -85,7 +70,9 @@ def test_the_earlier_operator_keeps_the_locks_and_allocates(own_control_plane, t
         views = cluster.request("GET", POOLS)["items"]
         return {view["spec"]["driver"]: view["status"]["conditions"][0]["reason"] for view in views}
 
-    with ExitStack() as operator:
+    with ExitStack() as operators:
+        installation = Installation(cluster, operators)
+        run, change_to = installation.run, installation.change_to
         change_to(old, install)
         sites = new_site("adopted", extractors=None, fenced=False), new_site("own"), new_site("beside")
         adopted, own, beside = sites

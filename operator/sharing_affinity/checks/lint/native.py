@@ -18,7 +18,7 @@ from sharing_affinity.api import BadObject, MetadataSlice, names
 from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.custom_objects import SHARE_WITHIN
-from sharing_affinity.api.extractors import DEFAULT, PRECEDENCE, PREFERRED
+from sharing_affinity.api.extractors import DEFAULT, FIELD, PRECEDENCE, PREFERRED, FieldExtractor
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.checks.lint.slices import LintFinding, finding
 from sharing_affinity.extraction import (
@@ -81,6 +81,12 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
         if extractor.default:
             message = f"{extractor.name}: the native field has no default; set the key in every claim"
             yield finding(document, f"{path}.{DEFAULT}", "native", message)
+        if isinstance(extractor, FieldExtractor):
+            message = (
+                f"{extractor.name}: the native feature needs an expression; "
+                "`sharing-affinity extractors expand` prints it"
+            )
+            yield finding(document, f"{path}.{FIELD}", "native", message)
         if not _LABEL.fullmatch(extractor.name):
             message = f"{extractor.name}: must be a lower-case DNS label of at most 63 characters"
             yield finding(document, f"{path}.name", "native", message)

@@ -12,6 +12,7 @@ examples:
   sharing-affinity extractors plan --driver nic.example.com -f keys.yaml
   sharing-affinity extractors apply --driver nic.example.com -f keys.yaml
   sharing-affinity extractors plan -f driver.yaml
+  sharing-affinity extractors expand -f driver.yaml
 
 Exit code: 0 if done, 1 if a device in use would take no new claims, or if a
 pool was skipped.
@@ -35,6 +36,18 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     _action(actions, "hold", "keep the published extractors while drivers are replaced")
     status = _action(actions, "status", "show the published extractors of each pool")
+    expand = actions.add_parser(
+        "expand",
+        help="show the expression that each field stands for",
+        description="Print manifests with an expression in place of each field. Needs no cluster.",
+    )
+    expand.add_argument(
+        "-f",
+        "--filename",
+        required=True,
+        metavar="FILE",
+        help="file or folder with SharingAffinityDrivers, or - for standard input",
+    )
     for action in (plan, apply):
         change = action.add_mutually_exclusive_group(required=True)
         change.add_argument(
@@ -92,6 +105,10 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli.extractors.actions import ACTIONS
     from sharing_affinity.extractors_file import FileError
 
+    if args.action == "expand":
+        from sharing_affinity.cli.extractors import expand
+
+        return expand.run(args.filename)
     try:
         return _outage.ask(args, lambda client: ACTIONS[args.action](client, args))
     except FileError as error:

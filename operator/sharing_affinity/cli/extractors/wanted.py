@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from sharing_affinity import extractors_file
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
+from sharing_affinity.api.extractors import expanded
 from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.checks import driver_manifests
 from sharing_affinity.command_errors import CommandError
@@ -83,6 +84,8 @@ def _listed(name: str, pool: LivePool, listed: Extractors) -> Extractors:
             f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has default and "
             "configPrecedence, and preferred keys"
         )
+    if pool.metadata:
+        return tuple(map(expanded, listed))  # a SharingAffinitySlice has no ``field``
     # A list replaces the extractors, and leaves the other fields of the object alone.
     keeps_last = any(extractor.last_only for extractor in pool.extractors)
     return tuple(replace(extractor, last_only=True) for extractor in listed) if keeps_last else listed
