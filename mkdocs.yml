@@ -115,6 +115,7 @@ nav:
           - tasks/upgrade-nodes.md
           - tasks/backup.md
           - tasks/upgrade.md
+          - tasks/upgrade-from-0-1.md
           - tasks/native.md
           - tasks/uninstall.md
       - Write a driver:

@@ -75,7 +75,10 @@ def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
 
 @pytest.fixture
 def own_cluster() -> Iterator[Cluster]:
-    """Before Kubernetes 1.38, an API server can finish the upgrade only once: see docs/tasks/upgrade.md."""
+    """Before Kubernetes 1.38, an API server can finish the upgrade only once.
+
+    See docs/tasks/upgrade-from-0-1.md.
+    """
     with own_nodes(backends.of_tests(), "life") as made:
         yield made
 

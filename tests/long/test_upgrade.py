@@ -36,7 +36,7 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     run = functools.partial(manual.run, cluster, programs=[helm.program()], REGISTRY=REGISTRY, TAG="new")
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     upgrade_operator = [preflight, with_helm if tool == "helm" else with_kubectl]
-    upgrade_driver = manual.steps("Upgrade a driver") + manual.steps("Upgrade from 0.1.0")
+    upgrade_driver = manual.steps("Upgrade a driver") + manual.steps("Move the example FPGA driver")
     undo_driver, undo_operator = manual.steps("Undo")
     if tool == "kubectl":
         undo_operator = f"cd {old}\nTAG={release}\n{with_kubectl}"

@@ -168,7 +168,7 @@ def test_links_work_in_the_repository(page: Path) -> None:
 
 
 def test_pages_that_code_and_alerts_name_exist() -> None:
-    search = ["git", "grep", "-ohIE", r"docs/[a-z/-]+\.md(#[a-z0-9-]+)?", "--", ":!*.md"]
+    search = ["git", "grep", "-ohIE", r"docs/[a-z0-9/-]+\.md(#[a-z0-9-]+)?", "--", ":!*.md"]
     links = set(subprocess.check_output(search, cwd=ROOT, text=True).split())
     assert "docs/troubleshooting.md#sharingaffinitynoleader" in links
     assert [link for link in links if not leads_somewhere(ROOT, link)] == []
@@ -185,6 +185,7 @@ def test_pages_that_code_and_alerts_name_exist() -> None:
         "kueue.md",
         "limitations.md#other-schedulers",
         "troubleshooting.md",
+        "tasks/upgrade.md#finish-the-upgrade",
         "uninstall.md",
         "upgrade.md#finish-the-upgrade",
     ],
@@ -215,7 +216,7 @@ def test_pages_for_newcomers_do_not_use_the_words_of_the_design(page: Path) -> N
     assert re.findall(rf"\b(?:{words})s?\b", prose, re.IGNORECASE) == []
 
 
-def test_only_three_pages_name_old_releases() -> None:
+def test_only_pages_about_versions_name_old_releases() -> None:
     table = (ROOT / "docs/reference/compatibility.md").read_text()
     versions = set(re.findall(r"^\| (\d+\.\d+\.\d+)", table, re.MULTILINE)) - {__version__}
     found = {
@@ -223,7 +224,12 @@ def test_only_three_pages_name_old_releases() -> None:
         for page in ALL_PAGES
         if versions.intersection(re.findall(r"\d+(?:\.\d+)+", FENCED.sub("", page.read_text())))
     }
-    assert found == {"CHANGELOG.md", "docs/reference/compatibility.md", "docs/tasks/upgrade.md"}
+    assert found == {
+        "CHANGELOG.md",
+        "docs/reference/compatibility.md",
+        "docs/tasks/upgrade.md",
+        "docs/tasks/upgrade-from-0-1.md",
+    }
 
 
 def test_only_the_table_of_releases_names_commits() -> None:

@@ -14,7 +14,7 @@ from .probe import probe
 
 SUCCESSORS = {
     "extractors": "`sharing-affinity extractors`",
-    "metadata-sidecar": "a SharingAffinityDriver (see docs/tasks/upgrade.md)",
+    "metadata-sidecar": "a SharingAffinityDriver (see docs/tasks/upgrade-from-0-1.md)",
     "probe": "/healthz and /readyz of `affinity-driver run --metrics-port`",
 }
 
