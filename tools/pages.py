@@ -15,12 +15,19 @@ import re
 from pathlib import Path
 from typing import Any
 
+from sharing_affinity import __version__
+
 ROOT = Path(__file__).resolve().parent.parent
 INCLUDE = re.compile(r"^<!-- include -->\n(.+?)(?:\n\n|\Z)", re.MULTILINE | re.DOTALL)
 SOURCE = re.compile(r"\]\((?:\.\./)+([A-Z]+\.md)(?:#([\w-]+))?\)")
 
 #: The page that has the sections of each file.
 PAGES = {"README.md": "quick-start.md", "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
+
+
+def on_config(config: Any) -> None:
+    """Called by MkDocs before a build. Shows the version in the header of each page."""
+    config.site_name += f" (v{__version__})"
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:

@@ -125,6 +125,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_the_site_builds_without_warnings(site: Path) -> None:
     assert re.findall(r"(?:WARNING|ERROR) +- .*", (site / "build.log").read_text()) == []
     home = (site / "index.html").read_text()
+    assert f"<title>{SITE['site_name']} (v{__version__})</title>" in home
     # Pages load nothing from other servers.
     assert "fonts.googleapis" not in home
     # Parts of README are pages of the site.
