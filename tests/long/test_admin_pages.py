@@ -1,5 +1,7 @@
 """The task pages for administrators, on real nodes and an installation by Helm."""
 
+import re
+
 import pytest
 from harness.own_nodes import own_nodes
 from harness.reader import Reader
@@ -95,7 +97,40 @@ def test_a_driver_and_then_the_operator_are_removed(cluster, reader, driver, ado
     of_operator, of_driver = page("uninstall").split("## Remove a driver")
     reader.follow(of_driver, driver)
     reader.check("sharing-affinity doctor")
-    reader.follow(of_operator, driver)
+    reader.follow(without(of_operator, "If the driver has sharing", "If you installed with kubectl"), driver)
+    assert_only_the_driver_is_left(cluster)
+
+
+def test_an_installation_by_kubectl_is_removed_beside_a_driver_with_built_in_affinity(cluster, tmp_path):
+    reader = Reader(cluster, "default", tmp_path)
+    for folder in ("overlays/default", "components/autoscaling", "components/extended-resources"):
+        reader.check(f"kubectl apply --server-side --force-conflicts -k manifests/{folder}")
+    AsPods(cluster, cluster.node("node-a")).driver(SETTLE)
+    reader.check(f"kubectl -n {NAMESPACE} rollout status deployment --timeout=2m")
+    text = without(page("uninstall"), "If you have adopted", "If you installed with Helm")
+    _, close, turn_off, remove, _cleanup, _definitions, reopen = text.split("\n## ")[2].split("\n### ")
+    reader.follow(close + turn_off)
+    wait_for("the extractors are gone", lambda: not cluster.kubectl("get", "sas", "-o", "name"))
+    wait_for(
+        "the fence is gone", lambda: "/managed" not in cluster.kubectl("get", "resourceslices", "-oyaml")
+    )
+    reader.follow(remove)
+    reader.check("sharing-affinity cleanup --yes")
+    reader.follow(reopen)
+    assert_only_the_driver_is_left(cluster)
+    policies = cluster.kubectl("get", "validatingadmissionpolicies,mutatingadmissionpolicies", "-o", "name")
+    assert [name for name in policies.split() if "driver-nic" not in name] == []
+
+
+def without(text, *cases):
+    """Leave out the first block after each of these bold beginnings."""
+    for case in cases:
+        text, found = re.subn(rf"\*\*{case}.*?\n```\n", "", text, flags=re.DOTALL)
+        assert found == 1, case
+    return text
+
+
+def assert_only_the_driver_is_left(cluster):
     left = cluster.kubectl("get", "crds,devicetaintrules,deviceclasses", "-o", "name").split()
     assert [name for name in left if "sharing" in name] == [
         "deviceclass.resource.k8s.io/shared-nic.sharingaffinity.dev"

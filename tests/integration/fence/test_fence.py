@@ -167,8 +167,8 @@ def test_cleanup_passes_the_policy_and_leaves_no_ready_condition(own_control_pla
 def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane, tmp_path):
     site = Site(own_control_plane, "default")
     page = (ROOT / "docs/tasks/uninstall.md").read_text().replace(NIC_DRIVER, site.driver)
-    _, close, turn_off, _helm, _cleanup, definitions, reopen = page.split("\n## ")[2].split("\n### ")
-    (turn_off,), (definitions,) = steps(turn_off), steps(definitions)
+    _, close, turn_off, _remove, _cleanup, definitions, reopen = page.split("\n## ")[2].split("\n### ")
+    (turn_off, _built_in), (definitions,) = steps(turn_off), steps(definitions)
     reader = Reader(site.cluster, "default", tmp_path)
     with running(install(site.cluster), *FLAGS):
         contend(site)
