@@ -52,7 +52,7 @@ async def test_node_groups_try_again(owner, method, monkeypatch):
     groups = reconciler.NodeGroups(around)
     groups.follow(group["metadata"]["name"], group["metadata"]["uid"])
     async with in_background(tested.run(), groups.run()):
-        await until(lambda: errors(metrics, "scale-up") == broken.call_count >= 2)
+        await until(lambda: 2 <= broken.call_count == errors(metrics, "scale-up"))
 
 
 @pytest.mark.real_time
