@@ -92,7 +92,7 @@ docs: bootstrap ## update the reference pages, and show the documentation at htt
 	@"$(PY)" -m tools.reference
 	@exec "$(PY)" -m mkdocs serve $(ARGS)
 
-images: bootstrap ## container images, without a Docker daemon
+images: bootstrap ## container images as archives; ARGS=--architecture=amd64 for other nodes
 	@exec "$(PY)" -m e2e images $(ARGS)
 
 release: bootstrap ## images, chart, manifests and command line into dist/release; REGISTRY=, PUSH=1 pushes, VERSION= overrides

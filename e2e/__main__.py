@@ -58,9 +58,12 @@ def _parser() -> argparse.ArgumentParser:
     status = commands.add_parser("status", help="components and memory")
     _common(status)
     status.set_defaults(run=_status)
-    making = commands.add_parser("images", help="make the images as OCI archives, without Docker")
+    making = commands.add_parser("images", help="make the images as archives, with Docker if it answers")
     making.add_argument("image", nargs="*", choices=["test", "operator", "driver", []], help="all by default")
     making.add_argument("--output", type=Path, default=Path("dist/images"), metavar="FOLDER")
+    making.add_argument(
+        "--architecture", choices=list(archives.MACHINES), help="of the nodes (default: that of Docker or this host)"
+    )
     making.set_defaults(run=_images)
     loading = commands.add_parser("load", help="import OCI archives on every node")
     _common(loading)
@@ -135,7 +138,7 @@ def _status(args: argparse.Namespace) -> int:
 
 
 def _images(args: argparse.Namespace) -> int:
-    for path in archives.write(args.output, args.image):
+    for path in archives.write(args.output, args.image, args.architecture or ""):
         print(f"{path} ({path.stat().st_size >> 20} MiB)")
     return 0
 

@@ -196,6 +196,11 @@ class Cluster:
         """The real nodes; empty for a control plane alone."""
         return self.backend.nodes()
 
+    def architecture(self) -> str:
+        """The architecture of the first real node, as Go and container images name it."""
+        path = f"/api/v1/nodes/{self.nodes()[0].name}"
+        return str(self.request("GET", path)["status"]["nodeInfo"]["architecture"])
+
     def node(self, name: str) -> NodePaths:
         """The folders of one real node."""
         for node in self.nodes():

@@ -58,7 +58,7 @@ def _started(request: pytest.FixtureRequest, options: Options, backend: str = "l
         if backend != "local":
             cluster.apply(*DEFINITIONS)
         if options.nodes:
-            cluster.load(archives.test_archive())
+            cluster.load(archives.test_archive(cluster.architecture()))
         yield cluster
     finally:
         logs = cluster.save_logs() if request.session.testsfailed else None

@@ -62,7 +62,7 @@ def install(cluster: Cluster, node: NodePaths, driver_flags: tuple[str, ...]) ->
 class AsPods:
     """From the manifests, by Server-Side Apply; images are loaded into the nodes first.
 
-    A user's own cluster has to have the images already (`python -m e2e images` makes them), and all that was
+    A user's own cluster has to have the images already (`make images` makes them), and all that was
     applied to it is deleted again. ``tree`` may be another revision of the repository; its images are then
     tagged with ``tag``. ``with_kubectl`` applies as the manual does, so a conflict over a field is an error.
     """
@@ -85,7 +85,7 @@ class AsPods:
         if cluster.ours:
             for application in (archives.OPERATOR, archives.DRIVER):
                 image = self._image(application.image)
-                cluster.load(archives.application_archive(application, tree, image))
+                cluster.load(archives.application_archive(application, tree, image, cluster.architecture()))
         self._apply("../crds")
 
     def _image(self, name: str) -> str:

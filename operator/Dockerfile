@@ -4,6 +4,11 @@
 ARG BASE=python:3.13-slim-trixie
 
 FROM ${BASE} AS dependencies
+# For a mirror of PyPI: --build-arg UV_INDEX_URL=https://mirror.example.com/simple
+ARG UV_DEFAULT_INDEX
+ARG UV_INDEX_URL
+ARG UV_EXTRA_INDEX_URL
+ARG UV_INSECURE_HOST
 WORKDIR /src
 COPY pyproject.toml uv.lock ./
 COPY tools/uv.py tools/

@@ -1,27 +1,27 @@
-"""OCI archives of the images, kept in the per-user cache; made without a Docker daemon if there is apt-get.
+"""Archives of the images, kept in the per-user cache.
 
 The test image is one static program of ours: pods of the tests run it, and it is the pause container of
-their sandboxes. Operator and driver are Python applications: a base layer of Debian's Python, taken
-apart from its packages and put together again as a file system that never exists on the host; a layer
-of locked wheels; a layer of our own code, the only one that changes from day to day. They correspond to
-the Dockerfiles, which start from a public base image instead.
+their sandboxes. Operator and driver are Python applications, and come from their Dockerfiles if Docker
+answers. Without Docker, and for a release, they have three layers: Debian's Python, taken apart from its
+packages and put together again as a file system that never exists on the host; locked wheels; our own code,
+the only layer that changes from day to day.
 """
 
 import functools
 import hashlib
 import json
-import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from e2e import build, debian, images, paths, versions
+from e2e import build, debian, images, paths, toolchain, versions
 from e2e.errors import ClusterError
-from e2e.images import bytecode
+from e2e.images import bytecode, docker
 from e2e.locking import exclusive
 from e2e.oci import ImageConfig, Layer, write_archive, write_layout
 from tools import uv
@@ -96,34 +96,60 @@ def test_program() -> Path:
     return folder / "test"
 
 
-def test_archive() -> Path:
-    """The archive of the test image."""
+def test_archive(architecture: str = "") -> Path:
+    """The archive of the test image for nodes of an architecture, by default this host's."""
+    architecture = architecture or versions.go_architecture()
     program = test_program()
-    archive = program.with_name("test.tar")
+    native = sys.platform == "linux" and architecture == versions.go_architecture()
+    archive = program.with_name("test.tar" if native else f"test_linux_{architecture}.tar")
     if not archive.exists():
         layer = Layer()
-        layer.file("test", program.read_bytes(), 0o755)
-        config = ImageConfig(versions.go_architecture(), ["/test"], ["pause"])
+        layer.file("test", program.read_bytes() if native else _test_program_for(architecture), 0o755)
+        config = ImageConfig(architecture, ["/test"], ["pause"])
         write_archive(archive, [images.TEST], [layer.content()], config)
     return archive
 
 
-def application_archive(application: Application, root: Path = ROOT, image: str = "") -> Path:
+def _test_program_for(architecture: str) -> bytes:
+    """Compile the test program for Linux on an architecture."""
+    module = versions.TEST_PROGRAM.module
+    go = toolchain.find_go(module)
+    environment = {**toolchain.environment(go), "GOOS": "linux", "GOARCH": architecture}
+    with tempfile.TemporaryDirectory() as folder:
+        command = [str(go), "build", "-ldflags=-s -w", "-o", f"{folder}/test"]
+        run = subprocess.run(command, cwd=module, env=environment, capture_output=True, text=True)
+        if run.returncode:
+            raise ClusterError(f"cannot compile the test program for {architecture}: {run.stderr.strip()}")
+        return Path(folder, "test").read_bytes()
+
+
+def application_archive(
+    application: Application, root: Path = ROOT, image: str = "", architecture: str = ""
+) -> Path:
     """The archive of the operator's or the driver's image. It is created again when its code or its lock
     changes.
 
-    `root` can be the tree of another revision, and `image` another name.
+    `root` can be the tree of another revision, and `image` another name. `architecture` is that of the nodes,
+    by default that of Docker's containers.
     """
     folder = paths.cache_dir() / "images"
     name = image or application.image
+    architecture = architecture or docker.default_architecture()
+    dockerfile = _file(application, root, "Dockerfile", f"Dockerfile.{application.name}")
+    with_docker = docker.is_used()
+    way = ("docker", dockerfile.read_bytes()) if with_docker else ("apt", debian.release())
     lock = _requirements(application, root)
-    key = _key("application", debian.release(), name, lock, *_source_bytes(application, root))
+    key = _key(*way, architecture, name, lock, *_source_bytes(application, root))
     archive = folder / f"{application.command}-{key}.tar"
     with exclusive(paths.cache_dir() / "images.lock", "another process is making images"):
-        if not archive.exists() and shutil.which("apt-get") is None:
-            _build_with_docker(application, root, name, archive)
-        elif not archive.exists():
-            write_archive(archive, [name], *_contents(application, root, versions.go_architecture()))
+        if not archive.exists():
+            folder.mkdir(parents=True, exist_ok=True)
+            source = "its Dockerfile" if with_docker else "this host's packages"
+            print(f"making image {name} for {architecture} from {source}", flush=True)
+            if with_docker:
+                docker.build(dockerfile, root, name, architecture, archive)
+            else:
+                write_archive(archive, [name], *_contents(application, root, architecture))
         archive.touch()
         made = [path for path in folder.glob(f"{application.command}-*.tar") if "-wheels-" not in path.name]
         for older in sorted(made, key=lambda path: path.stat().st_mtime)[:-KEPT]:
@@ -155,25 +181,6 @@ def _contents(application: Application, root: Path, architecture: str) -> tuple[
         environment={"PYTHONPATH": f"/{APPLICATION}", "PYTHONDONTWRITEBYTECODE": "1"},
     )
     return [base.read_bytes(), wheels.read_bytes(), _code_layer(application, root, python)], config
-
-
-def _build_with_docker(application: Application, root: Path, name: str, archive: Path) -> None:
-    """The same image from its Dockerfile, for hosts without Debian's packages."""
-    print(f"building {name} with docker, since there is no apt-get here", flush=True)
-    dockerfile = _file(application, root, "Dockerfile", f"Dockerfile.{application.name}")
-    partial = archive.with_name(f"{archive.name}.partial")
-    partial.parent.mkdir(parents=True, exist_ok=True)
-    # Attestations make an image an index with a platform that no node can import.
-    environment = {**os.environ, "BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
-    for command in (
-        ["docker", "build", f"--tag={name}", f"--file={dockerfile}", str(root)],
-        ["docker", "save", f"--output={partial}", name],
-    ):
-        try:
-            subprocess.run(command, env=environment, check=True)
-        except (OSError, subprocess.CalledProcessError) as error:
-            raise ClusterError(f"cannot make {name}: {error}") from None
-    partial.replace(archive)
 
 
 def _base_layer(architecture: str) -> bytes:
@@ -284,12 +291,13 @@ def _key(*parts: str | bytes) -> str:
     return digest.hexdigest()[:12]
 
 
-def write(target: Path, names: Sequence[str] = ()) -> list[Path]:
+def write(target: Path, names: Sequence[str] = (), architecture: str = "") -> list[Path]:
     """Copy the archives of these images, by default of all, into a folder, as `test.tar` and so on."""
+    architecture = architecture or docker.default_architecture()
     archives: dict[str, Callable[[], Path]] = {
-        "test": test_archive,
-        "operator": functools.partial(application_archive, OPERATOR),
-        "driver": functools.partial(application_archive, DRIVER),
+        "test": functools.partial(test_archive, architecture),
+        "operator": functools.partial(application_archive, OPERATOR, architecture=architecture),
+        "driver": functools.partial(application_archive, DRIVER, architecture=architecture),
     }
     target.mkdir(parents=True, exist_ok=True)
     return [Path(shutil.copy(archives[name](), target / f"{name}.tar")) for name in names or archives]

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.e2e
 
 def test_operator_image_runs_its_program(two_nodes: Cluster, namespace: str) -> None:
     application = archives.OPERATOR
-    two_nodes.load(archives.application_archive(application))
+    two_nodes.load(archives.application_archive(application, architecture=two_nodes.architecture()))
     path = f"/api/v1/namespaces/{namespace}/pods"
     container = {"name": "main", "image": application.image, "args": ["--help"]}
     container["securityContext"] = {"readOnlyRootFilesystem": True, "allowPrivilegeEscalation": False}
@@ -34,7 +34,7 @@ def test_operator_image_runs_its_program(two_nodes: Cluster, namespace: str) -> 
 
 def test_operator_and_webhook_run_under_a_uid_without_a_name(two_nodes: Cluster) -> None:
     """OpenShift assigns such a UID."""
-    two_nodes.load(archives.application_archive(archives.OPERATOR))
+    two_nodes.load(archives.application_archive(archives.OPERATOR, architecture=two_nodes.architecture()))
     objects = list(yaml.safe_load_all(two_nodes.kubectl("kustomize", str(MANIFESTS / "overlays/default"))))
     deployments = [one for one in objects if one["kind"] == "Deployment"]
     for one in deployments:
@@ -52,7 +52,7 @@ def test_operator_and_webhook_run_under_a_uid_without_a_name(two_nodes: Cluster)
 def test_driver_runs_as_the_daemonset_of_the_manifests(two_nodes: Cluster) -> None:
     """Unchanged manifests, in-cluster credentials, kubelet's folders at their usual paths. Replacing the pods
     keeps the slices."""
-    two_nodes.load(archives.application_archive(archives.DRIVER))
+    two_nodes.load(archives.application_archive(archives.DRIVER, architecture=two_nodes.architecture()))
     kustomization = str(archives.ROOT / "manifests" / "driver-nic")
     two_nodes.kubectl("apply", "--server-side", "--kustomize", kustomization)
     try:

@@ -12,7 +12,7 @@ from e2e.options import Options
 def own_nodes(backend, name, nodes=1):
     cluster = backends.up(backend, Options(name=f"pytest-{name}-{os.getpid()}", nodes=nodes))
     try:
-        cluster.load(archives.test_archive())
+        cluster.load(archives.test_archive(cluster.architecture()))
         yield cluster
     finally:
         print(f"logs: {cluster.save_logs()}")

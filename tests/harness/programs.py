@@ -10,7 +10,7 @@ import sys
 
 from e2e import backends, build, helm, versions
 from e2e.errors import FAILURES
-from e2e.images import archives
+from e2e.images import archives, docker
 from harness import oracle, probes
 
 
@@ -35,9 +35,10 @@ def prepare(stages: set[str]) -> None:
     if "faults" in stages:
         build.ensure(versions.ETCD_TOOLS)
     if nodes:
-        archives.test_archive()
+        architecture = versions.go_architecture() if local_nodes else docker.default_architecture()
+        archives.test_archive(architecture)
         for application in (archives.OPERATOR, archives.DRIVER):
-            archives.application_archive(application)
+            archives.application_archive(application, architecture=architecture)
 
 
 if __name__ == "__main__":

@@ -32,7 +32,8 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     old = revisions.extract(release, tmp_path)
     for tree, tag in ((old, release), (product.ROOT, "new")):
         for name, application in (("operator", archives.OPERATOR), ("driver", archives.DRIVER)):
-            cluster.load(archives.application_archive(application, tree, f"{REGISTRY}/{name}:{tag}"))
+            image = f"{REGISTRY}/{name}:{tag}"
+            cluster.load(archives.application_archive(application, tree, image, cluster.architecture()))
     run = functools.partial(manual.run, cluster, programs=[helm.program()], REGISTRY=REGISTRY, TAG="new")
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     upgrade_operator = [preflight, with_helm if tool == "helm" else with_kubectl]

@@ -1,0 +1,85 @@
+"""Images from their Dockerfiles, built by Docker's engine and saved as archives."""
+
+import ipaddress
+import json
+import os
+import subprocess
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from e2e import versions
+from e2e.errors import ClusterError
+from tools import uv
+
+#: Set to "apt" to make images from this host's packages although Docker answers.
+CHOICE = "E2E_IMAGES"
+#: The build arguments with which the Dockerfiles use the user's package index.
+INDEX_ARGUMENTS = ("UV_DEFAULT_INDEX", "UV_INDEX_URL", "UV_EXTRA_INDEX_URL", "UV_INSECURE_HOST")
+
+
+def engine_architecture() -> str | None:
+    """Ask Docker's engine for its architecture, which need not be this host's. None if it does not answer."""
+    command = ["docker", "version", "--format={{json .Server}}"]
+    try:
+        run = subprocess.run(command, capture_output=True, text=True, timeout=20, check=True)
+        # Podman, under the name docker, has no server.
+        return (json.loads(run.stdout) or {}).get("Arch") or versions.go_architecture()
+    except (OSError, ValueError, subprocess.SubprocessError):
+        return None
+
+
+def is_used() -> bool:
+    """Check whether images come from the Dockerfiles."""
+    choice = os.environ.get(CHOICE, "")
+    if choice not in ("", "apt"):
+        raise ClusterError(f"{CHOICE}={choice}: the only value is apt")
+    return not choice and engine_architecture() is not None
+
+
+def default_architecture() -> str:
+    """Return the architecture of the containers that Docker starts, or this host's if there is no Docker."""
+    if (engine := engine_architecture()) is None:
+        return versions.go_architecture()
+    _, _, chosen = os.environ.get("DOCKER_DEFAULT_PLATFORM", "").partition("/")
+    return chosen.partition("/")[0] or engine
+
+
+def build(dockerfile: Path, context: Path, name: str, architecture: str, archive: Path) -> None:
+    """Build the image `name` for Linux on an architecture, and save it as `archive`."""
+    partial = archive.with_name(f"{archive.name}.partial")
+    index = _index_settings()
+    platform = f"linux/{architecture}"
+    # Attestations make an image an index with a platform that no node can import.
+    settings = {"BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
+    # Docker takes the values from the environment, so a password is in no command line.
+    flags = [f"--platform={platform}", *(f"--build-arg={variable}" for variable in index)]
+    for command in (
+        ["docker", "build", *flags, f"--tag={name}", f"--file={dockerfile}", str(context)],
+        ["docker", "save", f"--output={partial}", name],
+    ):
+        if subprocess.run(command, env=os.environ | index | settings, stdin=subprocess.DEVNULL).returncode:
+            raise ClusterError(
+                f"docker {command[1]} of {name} for {platform} failed, see above. The build needs its base "
+                "image from Docker Hub, and wheels from your package index. On Debian and Ubuntu, "
+                f"{CHOICE}=apt makes the images from this host's packages instead"
+            )
+    partial.chmod(0o644)  # Docker writes it for its owner only
+    partial.replace(archive)
+
+
+def _index_settings() -> dict[str, str]:
+    """Return the settings of pip and uv that a build can use. It cannot reach this host's loopback."""
+    settings = uv.environment()
+    return {
+        name: value
+        for name in INDEX_ARGUMENTS
+        if (value := settings.get(name)) and not any(map(_is_on_this_host, value.split()))
+    }
+
+
+def _is_on_this_host(address: str) -> bool:
+    host = urlsplit(address if "://" in address else f"//{address}").hostname or "localhost"
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
