@@ -62,7 +62,9 @@ def _parser() -> argparse.ArgumentParser:
     making.add_argument("image", nargs="*", choices=["test", "operator", "driver", []], help="all by default")
     making.add_argument("--output", type=Path, default=Path("dist/images"), metavar="FOLDER")
     making.add_argument(
-        "--architecture", choices=list(archives.MACHINES), help="of the nodes (default: that of Docker or this host)"
+        "--architecture",
+        choices=list(archives.MACHINES),
+        help="of the nodes (default: that of Docker or this host)",
     )
     making.set_defaults(run=_images)
     loading = commands.add_parser("load", help="import OCI archives on every node")

@@ -1,19 +1,28 @@
 """Debian packages without installing them: names resolved, archives fetched, nothing on the host changed.
 
-`apt-get download` and `dpkg-deb` need no privileges. The host's package lists are used where there are
-any; else lists of our own are fetched into the cache from the mirrors that the host is configured for.
+`apt-get download` and `dpkg-deb` need no privileges. The host's package lists are tried first. They may be
+missing or outdated, and have only the host's architecture. Then lists of our own are fetched into a temporary
+folder: from the host's mirrors, and on Ubuntu last from the archive that has the architecture.
 """
 
 import os
 import re
 import shutil
 import subprocess
-from collections.abc import Collection, Sequence
+import tempfile
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from e2e import paths
 from e2e.errors import ClusterError
+
+OS_RELEASE = Path("/etc/os-release")
+#: Ubuntu 24.04 keeps each architecture in only one of its archives.
+UBUNTU_ARCHIVES = {
+    "amd64": "http://archive.ubuntu.com/ubuntu",
+    "arm64": "http://ports.ubuntu.com/ubuntu-ports",
+}
+UBUNTU_TRUST = "signed-by=/usr/share/keyrings/ubuntu-archive-keyring.gpg"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,9 +36,12 @@ class Apt:
     ) -> subprocess.CompletedProcess[str]:
         environment = {**os.environ, "LC_ALL": "C", "DEBIAN_FRONTEND": "noninteractive"}
         command = [program, *self.options, *arguments]
-        return subprocess.run(
-            command, cwd=folder, env=environment, capture_output=True, text=True, timeout=600, check=False
-        )
+        try:
+            return subprocess.run(
+                command, cwd=folder, env=environment, capture_output=True, text=True, timeout=600, check=False
+            )
+        except subprocess.TimeoutExpired as error:
+            raise ClusterError(f"{program} {arguments[0]}: no end after {error.timeout:g} s") from None
 
     def knows(self, packages: Sequence[str]) -> bool:
         """Whether every package has a version to download."""
@@ -62,46 +74,81 @@ class Apt:
         return archives
 
 
-def apt_for(packages: Sequence[str], architecture: str = "") -> Apt:
-    """An apt that can download `packages`, for this host's architecture unless another is named;
-    `ClusterError` when none can be had."""
+def fetch(
+    packages: Sequence[str],
+    folder: Path,
+    architecture: str = "",
+    choose: Callable[[Apt], Sequence[str]] | None = None,
+) -> list[Path]:
+    """Download packages into an empty folder, for this host's architecture unless another is named.
+
+    `choose` returns what to download in their place, such as their closure. It is asked again for each set of
+    lists, because a new version can have other dependencies.
+    """
     if shutil.which("apt-get") is None or shutil.which("dpkg-deb") is None:
         raise ClusterError("this host has no apt-get and dpkg-deb")
-    # As root apt would change to a user that cannot write into our cache.
-    unprivileged = ("-oAPT::Sandbox::User=root",) if os.geteuid() == 0 else ()
-    system = Apt(unprivileged)
-    if not architecture and system.knows(packages):
-        return system
-    folder = paths.cache_dir() / "-".join(filter(None, ["apt", architecture]))
-    if architecture:
-        options = (f"-oAPT::Architecture={architecture}", f"-oAPT::Architectures={architecture}")
-        unprivileged = (*unprivileged, *options)
-    for part in ("lists/partial", "cache/archives/partial"):
-        (folder / part).mkdir(parents=True, exist_ok=True)
-    private = Apt(
-        (
-            *unprivileged,
-            f"-oDir::State::lists={folder / 'lists'}",
-            f"-oDir::Cache={folder / 'cache'}",
-            "-oDebug::NoLocking=1",
-        )
+    problems: list[str] = []
+    with tempfile.TemporaryDirectory() as private:
+        for apt, complaints in _with_lists(Path(private), architecture):
+            try:
+                if not apt.knows(packages):
+                    raise ClusterError("the package lists lack some of them")
+                return apt.download(choose(apt) if choose else packages, folder)
+            except ClusterError as error:
+                problems += filter(None, [complaints, str(error)])
+            for archive in folder.glob("*.deb*"):
+                archive.unlink()
+    wanted = " ".join(packages) + (f" for {architecture}" if architecture else "")
+    raise ClusterError(
+        "\n".join([f"cannot download {wanted}, not even with new package lists:", *dict.fromkeys(problems)])
+        + "\nCheck the mirrors in /etc/apt and your proxy: apt-get update has to work"
+        + (f", and a mirror needs packages for {architecture}" if architecture else "")
     )
-    run = private.run("apt-get", "update", "--quiet", folder=folder)
-    if run.returncode or not private.knows(packages):
-        raise ClusterError(f"no package lists: {run.stderr.strip() or run.stdout.strip()}")
-    return private
+
+
+def _with_lists(folder: Path, architecture: str) -> Iterator[tuple[Apt, str]]:
+    """Yield an apt for each source of package lists, cheapest first, with the errors of fetching them."""
+    # As root apt would change to a user that cannot write into our folders.
+    options = ["-oAPT::Sandbox::User=root"] if os.geteuid() == 0 else []
+    if architecture:
+        options += [f"-oAPT::Architecture={architecture}", f"-oAPT::Architectures={architecture}"]
+    else:
+        yield Apt(tuple(options)), ""
+    yield _updated(folder / "host", options, "this host's mirrors")
+    if architecture in UBUNTU_ARCHIVES and (codename := _os_release().get("UBUNTU_CODENAME")):
+        archive, sources = UBUNTU_ARCHIVES[architecture], folder / "ubuntu.list"
+        suites = (codename, f"{codename}-updates", f"{codename}-security")
+        sources.write_text("".join(f"deb [{UBUNTU_TRUST}] {archive} {suite} main\n" for suite in suites))
+        options += [f"-oDir::Etc::sourcelist={sources}", f"-oDir::Etc::sourceparts={os.devnull}"]
+        yield _updated(folder / "ubuntu", options, archive)
+
+
+def _updated(folder: Path, options: Sequence[str], source: str) -> tuple[Apt, str]:
+    """Fetch package lists into a new folder. A source that fails does not spoil the others."""
+    for part in ("lists/partial", "cache/archives/partial"):
+        (folder / part).mkdir(parents=True)
+    # apt prefers an installed version to an older one, also if no mirror has it.
+    (folder / "status").touch()
+    places = {"State::lists": "lists", "State::status": "status", "Cache": "cache"}
+    private = [f"-oDir::{name}={folder / place}" for name, place in places.items()]
+    apt = Apt((*options, *private, "-oDebug::NoLocking=1", "-oAcquire::Languages=none"))
+    print(f"fetching package lists from {source}", flush=True)
+    return apt, apt.run("apt-get", "update", "--quiet", folder=folder).stderr.strip()
 
 
 def release() -> str:
     """The distribution and its version, such as "debian-12"; part of cache keys, since binaries fit one
     C library.
     """
-    try:
-        text = Path("/etc/os-release").read_text()
-    except OSError:
-        return "unknown"
-    values = dict(re.findall(r'^(ID|VERSION_ID)="?([\w.-]+)"?$', text, re.MULTILINE))
+    values = _os_release()
     return f"{values.get('ID', 'unknown')}-{values.get('VERSION_ID', '')}".rstrip("-")
+
+
+def _os_release() -> dict[str, str]:
+    try:
+        return dict(re.findall(r'^(\w+)="?([\w.-]+)"?$', OS_RELEASE.read_text(), re.MULTILINE))
+    except OSError:
+        return {}
 
 
 def _first_alternatives(output: str) -> set[str]:

@@ -93,12 +93,15 @@ def _unpacked(missing: Sequence[tuple[str, str, str]]) -> Path:
 def _unpack(packages: Sequence[str], folder: Path) -> None:
     downloads = folder / "debs"
     downloads.mkdir()
+
+    def with_libraries(apt: debian.Apt) -> list[str]:
+        return sorted(
+            {*packages, *(name for name in apt.closure(packages, WITHOUT) if name.startswith("lib"))}
+        )
+
+    print(f"fetching host programs: {' '.join(packages)}", flush=True)
     try:
-        apt = debian.apt_for(packages)
-        libraries = [name for name in apt.closure(packages, WITHOUT) if name.startswith("lib")]
-        wanted = sorted({*packages, *libraries})
-        print(f"fetching host programs: {' '.join(wanted)}", flush=True)
-        archives = apt.download(wanted, downloads)
+        archives = debian.fetch(packages, downloads, choose=with_libraries)
     except ClusterError as error:
         raise ClusterError(
             f"{error}\nto have {', '.join(packages)}, type: {_line_to_type(packages)}"

@@ -64,7 +64,7 @@ def _provide_authorities() -> None:
         return
     bundle = uv.CACHE / "ca-certificates.crt"
     with tempfile.TemporaryDirectory() as folder:
-        (package,) = debian.apt_for(["ca-certificates"]).download(["ca-certificates"], Path(folder))
+        (package,) = debian.fetch(["ca-certificates"], Path(folder))
         subprocess.run(["dpkg-deb", "-x", package, folder], check=True)
         bundle.write_text("".join(path.read_text() for path in sorted(Path(folder).rglob("*.crt"))))
     os.environ["SSL_CERT_FILE"] = str(bundle)

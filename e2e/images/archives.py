@@ -44,6 +44,11 @@ USERS = "root:x:0:0:root:/root:/sbin/nologin\nnonroot:x:65532:65532:nonroot:/tmp
 GROUPS = "root:x:0:\nnonroot:x:65532:\n"
 #: Architectures as Go and Debian name them, and as wheels do.
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
+OLDEST_PYTHON = (3, 11)
+OTHER_WAYS = (
+    "With Docker, the images come from their Dockerfiles. make demo CLUSTER=control-plane needs no images. "
+    "make release needs Debian 12, Ubuntu 24.04 or newer, for example the container debian:13"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +101,7 @@ def test_program() -> Path:
     return folder / "test"
 
 
-def test_archive(architecture: str = "") -> Path:
+def test_archive(architecture: str = "") -> Path:  # noqa: PT028 - no test
     """The archive of the test image for nodes of an architecture, by default this host's."""
     architecture = architecture or versions.go_architecture()
     program = test_program()
@@ -170,6 +175,12 @@ def _contents(application: Application, root: Path, architecture: str) -> tuple[
         f"base-{architecture}-{_key(debian.release())}", functools.partial(_base_layer, architecture)
     )
     python = _python_of(base.read_bytes())
+    if tuple(map(int, python.split("."))) < OLDEST_PYTHON:
+        raise ClusterError(
+            f"cannot make images from this host's packages: {debian.release()} has Python {python}, and the "
+            f"images need {'.'.join(map(str, OLDEST_PYTHON))} or newer. "
+            f"Another Python for make does not help.\n{OTHER_WAYS}"
+        )
     wheels = _cached(
         f"{application.command}-wheels-{architecture}-{_key(debian.release(), lock)}",
         lambda: _wheels_layer(lock, python, MACHINES[architecture]),
@@ -185,13 +196,19 @@ def _contents(application: Application, root: Path, architecture: str) -> tuple[
 
 def _base_layer(architecture: str) -> bytes:
     foreign = "" if architecture == versions.go_architecture() else architecture
-    apt = debian.apt_for(BASE_PACKAGES, foreign)
-    packages = apt.closure(BASE_PACKAGES, WITHOUT)
     layer = Layer()
     for name in USR_MERGE:
         layer.symlink(name, f"usr/{name}")
     with tempfile.TemporaryDirectory() as folder:
-        for archive in apt.download(packages, Path(folder)):
+        try:
+            packages = debian.fetch(
+                BASE_PACKAGES, Path(folder), foreign, lambda apt: apt.closure(BASE_PACKAGES, WITHOUT)
+            )
+        except ClusterError as error:
+            raise ClusterError(
+                f"cannot make images from this host's packages: {error}\n{OTHER_WAYS}"
+            ) from None
+        for archive in packages:
             with subprocess.Popen(
                 ["dpkg-deb", "--fsys-tarfile", str(archive)], stdout=subprocess.PIPE
             ) as unpack:

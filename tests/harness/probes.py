@@ -49,10 +49,15 @@ def no_ipv6() -> str | None:
     return None
 
 
+def no_apt() -> str | None:
+    """Debian, Ubuntu and their relatives have both programs."""
+    return next((f"no {name}" for name in ("apt-get", "dpkg-deb") if shutil.which(name) is None), None)
+
+
 def no_release() -> str | None:
     """A release needs helm, a program that pushes images, and Debian's packages for two architectures."""
     missing = _not_built(versions.HELM) or _not_built(versions.RELEASE)
-    return missing or (None if shutil.which("apt-get") else "no apt-get")
+    return missing or no_apt()
 
 
 def no_prometheus() -> str | None:

@@ -550,10 +550,10 @@ def test_missing_programs_are_reported_with_the_command_to_install_them(
         hostprograms, "_on_system", lambda program: None if program == "runc" else f"/bin/{program}"
     )
 
-    def refuse(packages: object) -> debian.Apt:
+    def refuse(*_: object, **__: object) -> list[Path]:
         raise ClusterError("no package lists: connection refused")
 
-    monkeypatch.setattr(debian, "apt_for", refuse)
+    monkeypatch.setattr(debian, "fetch", refuse)
     with pytest.raises(ClusterError, match=r"(?s)connection refused.*apt-get install -y \S+ runc"):
         hostprograms.search_path()
 

@@ -54,7 +54,12 @@ def host(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     ("nodes", "default", "built"),
-    [("", "", "arm64"), ("", "linux/amd64/v3", "amd64"), ("arm64", "linux/amd64", "arm64"), ("amd64", "", "amd64")],
+    [
+        ("", "", "arm64"),
+        ("", "linux/amd64/v3", "amd64"),
+        ("arm64", "linux/amd64", "arm64"),
+        ("amd64", "", "amd64"),
+    ],
 )
 def test_docker_builds_for_the_nodes(host, monkeypatch, nodes, default, built):
     monkeypatch.setenv("DOCKER_DEFAULT_PLATFORM", default)
