@@ -15,11 +15,14 @@ import os
 import sys
 import textwrap
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from e2e import run
+import yaml
+
+from e2e import progress, run
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ClusterError
 from e2e.installation import Installation, install
@@ -32,13 +35,19 @@ CLASS = f"shared-{NIC_DRIVER}"
 SHOWN = ("NIC_DEVICE", "NIC_SUBNET")
 WIDTH = 88
 """Columns that the story uses: terminals and pictures of it have room for them."""
+NEXT = """
+What to try next:
+    make kind-up                     a kind cluster with operator and driver, which stays
+    docs/quick-start.md              run pods of your own on it
+    make try FILE=my-manifests.yaml  who would share a device, without a cluster"""
 
 
 class Story:
     """Prints the steps. A `$` marks commands that a reader can run."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, heartbeat: progress.Heartbeat) -> None:
         self._cluster = cluster
+        self._heartbeat = heartbeat
         self._colour = sys.stdout.isatty() and "NO_COLOR" not in os.environ
         self._step = 0
         self._start = time.monotonic()
@@ -49,6 +58,15 @@ class Story:
     def step(self, title: str) -> None:
         self._step += 1
         self._print(f"\n{self._step:2}. {title}", "1")
+        self._heartbeat.begin(f"step {self._step} is running")
+
+    @contextmanager
+    def doing(self, what: str) -> Iterator[None]:
+        """Announce a slow part of a step, and name it in the lines of progress."""
+        self._print(f"    ... {what}", "2")
+        self._heartbeat.begin(what)
+        yield
+        self._heartbeat.begin(f"step {self._step} is running")
 
     def say(self, text: str) -> None:
         print(_folded(" ".join(text.split()), "    "))
@@ -75,6 +93,7 @@ class Story:
     def _print(self, text: str, style: str, fill: str = "") -> None:
         text = text + fill * max(0, WIDTH - len(text)) if fill else text
         print(f"\033[{style}m{text}\033[0m" if self._colour else text, flush=True)
+        self._heartbeat.postpone()
 
 
 def _folded(line: str, indent: str) -> str:
@@ -102,12 +121,16 @@ class Stage:
         self.story.show(f"kubectl apply -f {name}.yaml", f"pod/{name} created")
 
     def gone(self, *names: str) -> None:
-        """Delete pods and wait until their claims are gone too."""
-        for name in names:
-            self.kubelet.delete(name)
+        """Delete pods as a step of the story."""
+        self.remove(*names)
         self.story.show(
             f"kubectl delete pod {' '.join(names)}", "\n".join(f'pod "{n}" deleted' for n in names)
         )
+
+    def remove(self, *names: str) -> None:
+        """Delete pods and wait until their claims are gone too."""
+        for name in names:
+            self.kubelet.delete(name)
         wait_for(
             f"{names} and their claims are gone", lambda: not any(self.claim(name) for name in names), 60
         )
@@ -229,7 +252,8 @@ def the_problem(stage: Stage) -> None:
         f"The driver offers two NICs on {stage.kubelet.node.name}. Up to 16 pods can share a NIC if they need"
         " the same subnet. kube-scheduler counts free slots only."
     )
-    stage.product.driver("--no-affinity")
+    with story.doing("starting the driver"):
+        stage.product.driver("--no-affinity")
     story.step("Create a pod for subnet-a. It gets eth1.")
     stage.pod("first-a", "subnet-a")
     stage.lands_on("first-a", "eth1", "subnet-a")
@@ -250,9 +274,13 @@ def sharing(stage: Stage) -> None:
     story.step("Install the operator. The driver now says that the subnet has to be equal.")
     # The devices were open until now: the driver taints them, waits until every scheduler has seen the taint,
     # and then publishes the extractors. The default is 30 s; no other pod runs here, so 3 s are enough.
-    stage.product.driver("--fence-settle=3")
-    stage.product.operators()
-    wait_for("the operator has joined the pool", lambda: joined(stage))
+    with story.doing("restarting the driver with sharing affinity"):
+        stage.product.driver("--fence-settle=3")
+    show_extractors(stage)
+    story.say("The expression reads the subnet from a claim. Only claims with equal values share a NIC.")
+    with story.doing("starting two replicas of the operator"):
+        stage.product.operators()
+        wait_for("the operator has joined the pool", lambda: joined(stage))
     story.good(f"{stage.product.leader()} is the leader")
     story.step("Create two pods for subnet-a. They share eth1.")
     stage.pod("a-1", "subnet-a")
@@ -263,6 +291,19 @@ def sharing(stage: Stage) -> None:
     stage.pod("b-1", "subnet-b")
     stage.lands_on("b-1", "eth2", "subnet-b")
     expect("the locks", stage.locks(), {"eth1": {"subnet": "subnet-a"}, "eth2": {"subnet": "subnet-b"}})
+
+
+def show_extractors(stage: Stage) -> None:
+    """Show the object with which the driver asks for sharing affinity, as the API server has it."""
+    (found,) = (
+        one
+        for one in stage.cluster.request("GET", METADATA)["items"]
+        if (one["spec"]["driver"], one["spec"].get("nodeName")) == (NIC_DRIVER, stage.kubelet.node.name)
+    )
+    spec = {field: found["spec"][field] for field in ("driver", "nodeName", "sharingAffinity")}
+    shown = {"apiVersion": found["apiVersion"], "kind": found["kind"], "spec": spec}
+    text = yaml.safe_dump(shown, sort_keys=False, width=WIDTH - 20)
+    stage.story.show("kubectl get sharingaffinityslices -o yaml   # shortened", text)
 
 
 def pending(stage: Stage) -> None:
@@ -308,7 +349,8 @@ def failover(stage: Stage) -> None:
 def preemption(stage: Stage) -> None:
     story = stage.story
     story.step("Turn on preemption, and create an urgent pod for subnet-d. c-1 is evicted.")
-    stage.product.operators(evict=True)
+    with story.doing("restarting the operator"):
+        stage.product.operators(evict=True)
     story.say(
         "The operator now runs with --lock-preemption=evict. Both NICs are locked by pods of lower priority,"
         " and eth1 has fewer holders."
@@ -338,7 +380,8 @@ def warm_device(stage: Stage) -> None:
         "An FPGA takes 3 s to load a bitstream, and keeps it after its last pod. The driver says so with"
         " keepsSetting."
     )
-    stage.product.driver(profile="fpga")
+    with story.doing("starting the FPGA driver"):
+        stage.product.driver(profile="fpga")
     run("search-1", "search", "fpga0")
     run("speech-1", "speech", "fpga1")
     stage.gone("search-1", "speech-1")
@@ -371,8 +414,8 @@ def play(cluster: Cluster) -> None:
     """The whole story on a running cluster; raises `ClusterError` at the first step that fails."""
     kubelet = kubelet_of(cluster)
     installation = install(cluster, kubelet.node, kubelet.driver_flags)
-    stage = Stage(cluster, installation, kubelet, Story(cluster))
-    try:
+    with progress.during("the demo is running") as heartbeat, closing(installation):
+        stage = Stage(cluster, installation, kubelet, Story(cluster, heartbeat))
         the_problem(stage)
         sharing(stage)
         pending(stage)
@@ -384,9 +427,9 @@ def play(cluster: Cluster) -> None:
         for line in kubelet.not_shown:
             stage.story.say(f"Not shown here: {line}")
         stage.story.good(f"every step succeeded in {stage.story.seconds():.0f} s")
-        stage.gone("no-subnet", "b-1", "b-2", "urgent-d", "speech-2")
-    finally:
-        installation.close()
+        with stage.story.doing("removing the demo's pods"):
+            stage.remove("no-subnet", "b-1", "b-2", "urgent-d", "speech-2")
+        heartbeat.begin("cleaning up")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -394,7 +437,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument("--cluster", default=os.environ.get("CLUSTER") or "auto", choices=run.CHOICES)
     parser.add_argument("--keep", action="store_true", help="leave the cluster running (KEEP=1)")
     args = parser.parse_args(argv)
-    return run.run(args.cluster, "demo", play, keep=args.keep or os.environ.get("KEEP") == "1")
+    code = run.run(args.cluster, "demo", play, keep=args.keep or os.environ.get("KEEP") == "1")
+    if code == 0:
+        print(NEXT)
+    return code
 
 
 if __name__ == "__main__":

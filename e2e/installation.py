@@ -14,7 +14,7 @@ from typing import Any, Protocol
 
 import yaml
 
-from e2e import product
+from e2e import product, progress
 from e2e.cluster import Cluster, NodePaths, wait_for
 from e2e.errors import ApiError
 from e2e.images import archives
@@ -85,7 +85,9 @@ class AsPods:
         if cluster.ours:
             for application in (archives.OPERATOR, archives.DRIVER):
                 image = self._image(application.image)
-                cluster.load(archives.application_archive(application, tree, image, cluster.architecture()))
+                archive = archives.application_archive(application, tree, image, cluster.architecture())
+                with progress.during(f"loading the {application.name}'s image into the nodes"):
+                    cluster.load(archive)
         self._apply("../crds")
 
     def _image(self, name: str) -> str:

@@ -4,7 +4,7 @@ import sys
 import time
 from collections.abc import Callable
 
-from e2e import backends, diagnosis, interrupts
+from e2e import backends, build, diagnosis, interrupts, progress, versions
 from e2e.cluster import Cluster
 from e2e.errors import FAILURES
 from e2e.options import Options
@@ -24,7 +24,9 @@ def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) 
         backend, nodes = _chosen(choice)
         start = time.monotonic()
         print(f"bringing up a cluster ({backend})...", flush=True)
-        cluster = backends.up(backend, Options(name=name, nodes=nodes))
+        # The compiler has a bar. Docker has one too, but kind is silent for much longer.
+        with progress.during("bringing up the cluster", has_own_bar=backend == "local" and _compiles(nodes)):
+            cluster = backends.up(backend, Options(name=name, nodes=nodes))
         print(f"up after {time.monotonic() - start:.0f} s: {_shape(cluster)}", flush=True)
         try:
             play(cluster)
@@ -37,7 +39,7 @@ def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) 
                 print(f"\nkept: export KUBECONFIG={cluster.kubeconfig}")
                 print(f"      python -m e2e down --backend {backend} --name {name}", flush=True)
             else:
-                cluster.down()
+                _take_down(cluster)
     except FAILURES as error:
         code = 1
         print(f"\nFAILED: {error}", file=sys.stderr)
@@ -47,6 +49,21 @@ def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) 
     if logs is not None:
         print(f"\nlogs, pods and events: {logs}", file=sys.stderr)
     return code
+
+
+def _compiles(nodes: int) -> bool:
+    """Check whether a local cluster has to be compiled first."""
+    parts = (versions.kubernetes(versions.DEFAULT_MINOR), *(versions.for_nodes() if nodes else ()))
+    return not all(map(build.is_built, parts))
+
+
+def _take_down(cluster: Cluster) -> None:
+    with progress.during("taking the cluster down"):
+        try:
+            if cluster.ours:
+                print("\ntaking the cluster down...", flush=True)
+        finally:  # the terminal may be closed
+            cluster.down()
 
 
 def _chosen(choice: str) -> tuple[str, int]:

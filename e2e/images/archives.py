@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from e2e import build, debian, images, paths, toolchain, versions
+from e2e import build, debian, images, paths, progress, toolchain, versions
 from e2e.errors import ClusterError
 from e2e.images import bytecode, docker
 from e2e.locking import exclusive
@@ -151,10 +151,11 @@ def application_archive(
             folder.mkdir(parents=True, exist_ok=True)
             source = "its Dockerfile" if with_docker else "this host's packages"
             print(f"making image {name} for {architecture} from {source}", flush=True)
-            if with_docker:
-                docker.build(dockerfile, root, name, architecture, archive)
-            else:
-                write_archive(archive, [name], *_contents(application, root, architecture))
+            with progress.during(f"making the {application.name}'s image", has_own_bar=with_docker):
+                if with_docker:
+                    docker.build(dockerfile, root, name, architecture, archive)
+                else:
+                    write_archive(archive, [name], *_contents(application, root, architecture))
         archive.touch()
         made = [path for path in folder.glob(f"{application.command}-*.tar") if "-wheels-" not in path.name]
         for older in sorted(made, key=lambda path: path.stat().st_mtime)[:-KEPT]:
