@@ -40,6 +40,14 @@ spec:
       - args: [run]
         image: localhost/sharing-affinity/operator:0.3.0
         imagePullPolicy: IfNotPresent
+        lifecycle:
+          postStart:
+            exec:
+              command: [python3, -ISc, "import socket, time\nend = time.monotonic() + 60\nwhile time.monotonic()\
+                  \ < end:\n    try:\n        with socket.create_connection((\"127.0.0.1\", 8080), 5) as probe:\n\
+                  \            probe.sendall(b\"GET /readyz HTTP/1.0\\r\\n\\r\\n\")\n            if probe.makefile(\"\
+                  rb\").read().split()[1:2] == [b\"200\"]:\n                break\n    except OSError:\n       \
+                  \ pass\n    time.sleep(0.2)\n"]
         livenessProbe:
           failureThreshold: 6
           httpGet: {path: /healthz, port: http}
@@ -61,9 +69,10 @@ spec:
             drop: [ALL]
           readOnlyRootFilesystem: true
         startupProbe:
-          failureThreshold: 60
+          failureThreshold: 30
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
+          timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
       priorityClassName: system-cluster-critical
@@ -100,6 +109,14 @@ spec:
       - args: [webhook]
         image: localhost/sharing-affinity/operator:0.3.0
         imagePullPolicy: IfNotPresent
+        lifecycle:
+          postStart:
+            exec:
+              command: [python3, -ISc, "import socket, time\nend = time.monotonic() + 60\nwhile time.monotonic()\
+                  \ < end:\n    try:\n        with socket.create_connection((\"127.0.0.1\", 8080), 5) as probe:\n\
+                  \            probe.sendall(b\"GET /readyz HTTP/1.0\\r\\n\\r\\n\")\n            if probe.makefile(\"\
+                  rb\").read().split()[1:2] == [b\"200\"]:\n                break\n    except OSError:\n       \
+                  \ pass\n    time.sleep(0.2)\n"]
         livenessProbe:
           failureThreshold: 6
           httpGet: {path: /healthz, port: http}
@@ -122,9 +139,10 @@ spec:
             drop: [ALL]
           readOnlyRootFilesystem: true
         startupProbe:
-          failureThreshold: 60
+          failureThreshold: 30
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
+          timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
       priorityClassName: system-cluster-critical
