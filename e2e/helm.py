@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 from e2e import build, paths, versions
@@ -16,14 +17,23 @@ from e2e.locking import exclusive
 # Tests use the flags of server-side apply, which Helm 3 lacks.
 OLDEST_MAJOR = 4
 CONDA_VERSION = "4.2.0"
+CONDA_VERSION_3 = "3.19.0"
 
 
 def program() -> Path:
     """Return the program to use. It is installed or built once, into the cache."""
-    return _on_path() or _from_conda_forge() or build.ensure(versions.HELM)[0] / "helm"
+    if found := _on_path(lambda major: major >= OLDEST_MAJOR):
+        return found
+    installed = _from_conda_forge(CONDA_VERSION, install=not build.output_dir(versions.HELM).is_dir())
+    return installed or build.ensure(versions.HELM)[0] / "helm"
 
 
-def _on_path() -> Path | None:
+def version_3() -> Path | None:
+    """Return Helm 3, for tests of what it has installed. It comes from PATH or conda-forge."""
+    return _on_path(lambda major: major == 3) or _from_conda_forge(CONDA_VERSION_3)
+
+
+def _on_path(fits: Callable[[int], bool]) -> Path | None:
     found = shutil.which("helm")
     if found is None:
         return None
@@ -32,16 +42,16 @@ def _on_path() -> Path | None:
     except (OSError, subprocess.TimeoutExpired):
         return None
     major = re.match(r"v?(\d+)\.", run.stdout)
-    return Path(found) if major and int(major[1]) >= OLDEST_MAJOR else None
+    return Path(found) if major and fits(int(major[1])) else None
 
 
-def _from_conda_forge() -> Path | None:
-    target = paths.cache_dir() / "bin" / f"helm-{CONDA_VERSION}-conda-forge" / "helm"
+def _from_conda_forge(version: str, *, install: bool = True) -> Path | None:
+    target = paths.cache_dir() / "bin" / f"helm-{version}-conda-forge" / "helm"
     with exclusive(paths.cache_dir() / "locks" / ".helm", "another process is installing Helm"):
         if target.exists():
             return target
         micromamba = shutil.which("micromamba")
-        if micromamba is None or build.output_dir(versions.HELM).is_dir():
+        if micromamba is None or not install:
             return None
         with tempfile.TemporaryDirectory(dir=paths.cache_dir()) as root:
             prefix = Path(root) / "helm"
@@ -53,11 +63,11 @@ def _from_conda_forge() -> Path | None:
                 f"--root-prefix={root}",
                 f"--prefix={prefix}",
             ]
-            command += ["--override-channels", "--channel=conda-forge", f"kubernetes-helm={CONDA_VERSION}"]
+            command += ["--override-channels", "--channel=conda-forge", f"kubernetes-helm={version}"]
             try:
                 subprocess.run(command, stdin=subprocess.DEVNULL, check=True, timeout=600)
             except (OSError, subprocess.SubprocessError) as error:
-                print(f"no Helm from conda-forge, building it from its source: {error}", file=sys.stderr)
+                print(f"no Helm from conda-forge: {error}", file=sys.stderr)
                 return None
             target.parent.mkdir(parents=True, exist_ok=True)
             return (prefix / "bin" / "helm").rename(target)

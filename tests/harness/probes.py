@@ -9,7 +9,7 @@ import shutil
 import socket
 import sys
 
-from e2e import backends, build, kind, probe, revisions, toolchain, versions
+from e2e import backends, build, helm, kind, probe, revisions, toolchain, versions
 from e2e.errors import ClusterError
 from harness import cgroups, oracle
 
@@ -58,6 +58,11 @@ def no_release() -> str | None:
     """A release needs helm, a program that pushes images, and Debian's packages for two architectures."""
     missing = _not_built(versions.HELM) or _not_built(versions.RELEASE)
     return missing or no_apt()
+
+
+def no_helm_3() -> str | None:
+    """Helm 3 is installed into the cache here and now, if the machine has micromamba."""
+    return None if helm.version_3() else "no Helm 3 on PATH, and none from conda-forge"
 
 
 def no_prometheus() -> str | None:

@@ -26,9 +26,14 @@ def cluster():
 
 
 @pytest.mark.parametrize(
-    ("tool", "release"), [*(("helm", one) for one in revisions.RELEASES), ("kubectl", revisions.RELEASES[-1])]
+    ("tool", "release"),
+    [
+        *(("helm", one) for one in revisions.RELEASES),
+        *((tool, revisions.RELEASES[-1]) for tool in ("kubectl", "helm3")),
+    ],
 )
 def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
+    """With helm3, Helm 3 installs, and Helm 4 does the rest."""
     old = revisions.extract(release, tmp_path)
     for tree, tag in ((old, release), (product.ROOT, "new")):
         for name, application in (("operator", archives.OPERATOR), ("driver", archives.DRIVER)):
@@ -36,13 +41,15 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
             cluster.load(archives.application_archive(application, tree, image, cluster.architecture()))
     run = functools.partial(manual.run, cluster, programs=[helm.program()], REGISTRY=REGISTRY, TAG="new")
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
-    upgrade_operator = [preflight, with_helm if tool == "helm" else with_kubectl]
+    upgrade_operator = [preflight, with_kubectl if tool == "kubectl" else with_helm]
     upgrade_driver = manual.steps("Upgrade a driver") + manual.steps("Move the example FPGA driver")
     undo_driver, undo_operator = manual.steps("Undo")
     if tool == "kubectl":
         undo_operator = f"cd {old}\nTAG={release}\n{with_kubectl}"
 
-    run(INSTALL if tool == "helm" else with_kubectl, upgrade_driver[0], checkout=old, TAG=release)
+    install = with_kubectl if tool == "kubectl" else INSTALL
+    first_helm = helm.version_3() if tool == "helm3" else helm.program()
+    run(install, upgrade_driver[0], checkout=old, programs=[first_helm], TAG=release)
     pods = Pods(cluster, "default")
     for subnet in "ab":
         pods.start(f"keep-{subnet}", subnet)
@@ -73,7 +80,7 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
         pods.start(name, "b")
         joins(name)
     webhook = f"/apis/apps/v1/namespaces/{product.NAMESPACE}/deployments/sharing-affinity-webhook"
-    assert cluster.request("GET", webhook)["spec"]["replicas"] == (1 if tool == "helm" else 2)
+    assert cluster.request("GET", webhook)["spec"]["replicas"] == (2 if tool == "kubectl" else 1)
 
     if (tool, release) == ("helm", revisions.RELEASES[-1]):
         run("helm uninstall sharing-affinity --namespace sharing-affinity-system --wait", INSTALL)

@@ -1,5 +1,8 @@
 """Where Helm comes from. The chart's tests run the real one."""
 
+import re
+from pathlib import Path
+
 import pytest
 
 from e2e import build, helm
@@ -42,3 +45,27 @@ def test_helm_is_built_if_conda_forge_fails(on_path, tmp_path, capsys):
     on_path("micromamba", "exit 1")
     assert helm.program() == tmp_path / "built/helm"
     assert "no Helm from conda-forge" in capsys.readouterr().err
+
+
+def test_helm_3_is_never_a_newer_one(on_path, tmp_path):
+    on_path("helm", "echo v4.0.1")
+    assert helm.version_3() is None
+    on_path("helm", "echo v3.19.0")
+    assert helm.version_3() == tmp_path / "helm"
+
+
+@pytest.mark.parametrize(
+    ("command", "flag"),
+    [
+        # Helm 4 keeps the client-side apply of Helm 3, and then refuses --force-conflicts.
+        (r"helm (?:upgrade|rollback) sharing-affinity .*--force-conflicts.*", "--server-side=true"),
+        # Helm 3 assumes a Kubernetes that the chart refuses.
+        (r"helm template .*charts/sharing-affinity.*", "--kube-version"),
+    ],
+)
+def test_commands_of_the_manual_have_the_flags_for_helm_3(command, flag):
+    root = Path(__file__).parents[2]
+    text = "".join(page.read_text() for page in (root / "README.md", *(root / "docs").rglob("*.md")))
+    found = re.findall(command, text.replace("\\\n", ""))
+    assert found
+    assert [one for one in found if flag not in one] == []
