@@ -194,6 +194,12 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
 
 
 @pytest.mark.long
+def test_the_page_installs_and_removes_the_example_driver(two_nodes, reader):
+    reader.follow((ROOT / "docs/tasks/example-driver.md").read_text())
+    assert two_nodes.kubectl("get", SLICES) == ""
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("page", ["pending", "files", "lock-limits", "preemption", "density", "warm-devices"])
 def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, namespace, page):
     """The steps before the driver need no cluster, and tests/unit/cli/test_examples.py runs them."""

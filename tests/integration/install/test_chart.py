@@ -183,8 +183,18 @@ def test_the_manual_sets_a_flag_as_helm_does(helm, kubectl, home, tmp_path):
     assert kustomized(kubectl, str(tmp_path)) == rendered(helm, values)
 
 
+def test_the_manual_says_what_is_installed(kubectl):
+    objects = by_key(run(kubectl, "kustomize", str(ROOT / "manifests/overlays/default")))
+    section = (ROOT / "docs/reference/installation.md").read_text().split("\n## ")[1]
+    assert f"has {len(objects)} objects" in section
+    assert sum(map(int, re.findall(r"\| (\d+) \|", section))) == len(objects)
+    named = re.findall(r"`([\w-]+)`", "".join(re.findall(r"(?m)^\| (`.*?) \|", section)))
+    policies = [name for kind, _, name in objects if kind.endswith("AdmissionPolicy")]
+    assert sorted(f"sharing-affinity-{name}" for name in named) == sorted(policies)
+
+
 def test_the_manual_keeps_the_example_driver_to_one_node(kubectl, home, tmp_path):
-    page = (ROOT / "docs/reference/installation.md").read_text()
+    page = (ROOT / "docs/tasks/example-driver.md").read_text()
     (text,) = re.findall(r'fpga/kustomization.yaml"\n(.*?)```', page, re.DOTALL)
     clone = os.path.relpath(ROOT, tmp_path)
     (tmp_path / "kustomization.yaml").write_text(text.replace("../dra-sharing-affinity", clone))
