@@ -37,7 +37,7 @@ WIDTH = 88
 """Columns that the story uses: terminals and pictures of it have room for them."""
 NEXT = """
 What to try next:
-    make kind-up                     a kind cluster with operator and driver, which stays
+    make kind-up                     keep a kind cluster with operator and driver
     docs/quick-start.md              run pods of your own on it
     make try FILE=my-manifests.yaml  who would share a device, without a cluster"""
 
@@ -277,7 +277,10 @@ def sharing(stage: Stage) -> None:
     with story.doing("restarting the driver with sharing affinity"):
         stage.product.driver("--fence-settle=3")
     show_extractors(stage)
-    story.say("The expression reads the subnet from a claim. Only claims with equal values share a NIC.")
+    story.say(
+        "The expression reads the subnet from a claim's NICConfig, in both of its versions. Only claims with"
+        " equal values share a NIC."
+    )
     with story.doing("starting two replicas of the operator"):
         stage.product.operators()
         wait_for("the operator has joined the pool", lambda: joined(stage))
@@ -293,6 +296,13 @@ def sharing(stage: Stage) -> None:
     expect("the locks", stage.locks(), {"eth1": {"subnet": "subnet-a"}, "eth2": {"subnet": "subnet-b"}})
 
 
+class _Blocks(yaml.SafeDumper):
+    """Writes a text of several lines as a block, as kubectl does."""
+
+    def represent_scalar(self, tag: str, value: Any, style: str | None = None) -> yaml.ScalarNode:
+        return super().represent_scalar(tag, value, "|" if "\n" in value else style)
+
+
 def show_extractors(stage: Stage) -> None:
     """Show the object with which the driver asks for sharing affinity, as the API server has it."""
     (found,) = (
@@ -302,7 +312,7 @@ def show_extractors(stage: Stage) -> None:
     )
     spec = {field: found["spec"][field] for field in ("driver", "nodeName", "sharingAffinity")}
     shown = {"apiVersion": found["apiVersion"], "kind": found["kind"], "spec": spec}
-    text = yaml.safe_dump(shown, sort_keys=False, width=WIDTH - 20)
+    text = yaml.dump(shown, Dumper=_Blocks, sort_keys=False)
     stage.story.show("kubectl get sharingaffinityslices -o yaml   # shortened", text)
 
 

@@ -24,6 +24,8 @@ ROOT = Path(__file__).resolve().parent.parent
 IMAGES = ROOT / "docs" / "images"
 WIDTH = 90
 ESCAPE = re.compile(r"\x1b\[[0-9;]*m")
+#: A busy machine prints these lines between the others.
+PROGRESS = re.compile(r" +\.\.\. .* \(\d+ s\)")
 #: Rich names a font on a server; whoever looks at the picture has a monospaced one.
 FONTS = re.compile(r"@font-face \{.*?\}\s*", re.DOTALL)
 
@@ -48,7 +50,7 @@ def main() -> int:
     played = "".join(lines([sys.executable, "-m", "e2e.demo"])).splitlines()
     if not any("every step succeeded" in line for line in played):
         return 1
-    write(DEMO, played)
+    write(DEMO, [line for line in played if not PROGRESS.fullmatch(line)])
     return 0
 
 
