@@ -22,6 +22,8 @@ from e2e.current import CurrentBackend
 from e2e.errors import ClusterError
 from e2e.options import Options
 
+#: The cluster of `make kind-up` has the name that README gives it, and its files are in the clone.
+QUICK_START = "sharing-affinity"
 KUBEADM = "kubeadm.k8s.io/v1beta4"
 STATIC_PODS = {
     "etcd": "etcd",
@@ -75,7 +77,8 @@ def configuration(options: Options) -> dict[str, Any]:
     first = {
         "apiVersion": KUBEADM,
         "kind": "InitConfiguration",
-        "nodeRegistration": {"taints": []},
+        # kind removes the taint of a single node itself, and fails if there is none.
+        "nodeRegistration": {"taints": []} if options.nodes > 1 else {},
         "timeouts": TIMEOUTS,
     }
     other = {"apiVersion": KUBEADM, "kind": "JoinConfiguration", "timeouts": TIMEOUTS}
@@ -92,7 +95,12 @@ def configuration(options: Options) -> dict[str, Any]:
 
 def kind_name(name: str) -> str:
     """Our clusters by their names in kind's and Docker's lists."""
-    return f"dra-e2e-{name}"
+    return name if name == QUICK_START else f"dra-e2e-{name}"
+
+
+def folder_of(name: str) -> Path:
+    """The folder with a cluster's kubeconfig, and with kubectl in `bin`."""
+    return Path(__file__).parents[1] / ".cache" / "kind" if name == QUICK_START else paths.cluster_dir(name)
 
 
 def node_image(minor: str) -> str:
@@ -175,7 +183,8 @@ def missing() -> str | None:
         return "there is no program docker"
     except subprocess.TimeoutExpired:
         return "docker does not answer"
-    return f"docker does not work: {run.stderr.strip().splitlines()[-1]}" if run.returncode else None
+    said = run.stderr.strip().rpartition("\n")[2] or f"exit code {run.returncode}"
+    return f"docker does not work: {said}" if run.returncode else None
 
 
 def up(options: Options) -> Cluster:
@@ -185,18 +194,15 @@ def up(options: Options) -> Cluster:
     image = node_image(options.kubernetes)
     _pull(image)
     down(options.name)
-    folder = paths.cluster_dir(options.name)
+    folder = folder_of(options.name)
     folder.mkdir(mode=0o700, parents=True)
-    name, config = kind_name(options.name), folder / "kind.json"
+    config = folder / "kind.json"
     config.write_text(json.dumps(configuration(options)))  # kind reads YAML, of which JSON is a part
     try:
         try:
             arguments = (f"--config={config}", f"--image={image}", f"--kubeconfig={folder / 'kubeconfig'}")
             _kind("create", "cluster", "--retain", *arguments, seconds=900)
-            _run("docker", "cp", f"{name}-control-plane:/usr/bin/kubectl", str(folder))
-            cluster = attach(options.name)
-            for node in cluster.nodes():
-                wait_for(f"node {node.name} is ready", functools.partial(_heartbeat, cluster, node.name), 180)
+            cluster = _ready(options.name)
         except ClusterError as error:
             logs = paths.logs_dir(options.name)
             _save_logs(options.name, logs)
@@ -209,9 +215,46 @@ def up(options: Options) -> Cluster:
     return cluster
 
 
+def containers(name: str) -> list[str]:
+    """The nodes of a cluster, also stopped ones; none if the cluster does not exist."""
+    label = f"label=io.x-k8s.kind.cluster={kind_name(name)}"
+    return _run("docker", "ps", "--all", f"--filter={label}", "--format={{.Names}}").split()
+
+
+def resume(name: str) -> Cluster:
+    """Use a cluster that exists, although its nodes may be stopped and its folder may be gone."""
+    folder = folder_of(name)
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    _run("docker", "start", *containers(name))
+    _kind("export", "kubeconfig", f"--name={kind_name(name)}", f"--kubeconfig={folder / 'kubeconfig'}")
+    api = ApiClient(folder / "kubeconfig")
+    wait_for("the API server is ready", lambda: api.request("GET", "/readyz"))
+    return _ready(name)
+
+
+def _ready(name: str) -> Cluster:
+    """Wait for the nodes, and provide kubectl."""
+    cluster = attach(name)
+    provide_kubectl(f"{kind_name(name)}-control-plane", cluster.kubernetes, cluster.folder / "bin/kubectl")
+    for node in cluster.nodes():
+        wait_for(f"node {node.name} is ready", functools.partial(_heartbeat, cluster, node.name), 180)
+    return cluster
+
+
+def provide_kubectl(node: str, minor: str, target: Path) -> None:
+    """Copy the node's kubectl to `target` if this host can run it. Otherwise link one for this host."""
+    target.parent.mkdir(exist_ok=True)
+    target.unlink(missing_ok=True)  # it may be on PATH
+    machine = _shell(node, "uname -m").strip()
+    if versions.host() == ("linux", versions.ARCHITECTURES.get(machine, machine)):
+        _run("docker", "cp", f"{node}:/usr/bin/kubectl", str(target))
+    else:
+        target.symlink_to(kindprogram.find_kubectl(minor).absolute())
+
+
 def attach(name: str) -> Cluster:
     """The running kind cluster called `name`."""
-    folder = paths.cluster_dir(name)
+    folder = folder_of(name)
     kubeconfig = folder / "kubeconfig"
     if not kubeconfig.exists():
         raise ClusterError(f"no kind cluster called {name}")
@@ -219,12 +262,12 @@ def attach(name: str) -> Cluster:
     minor = f"1.{api.request('GET', '/version')['minor']}"
     nodes = api.request("GET", "/api/v1/nodes")["items"]
     backend = KindBackend(name, folder, sorted(node["metadata"]["name"] for node in nodes))
-    return Cluster(name, minor, kubeconfig, folder / "kubectl", folder, backend)
+    return Cluster(name, minor, kubeconfig, folder / "bin/kubectl", folder, backend)
 
 
 def down(name: str) -> None:
     """Delete the cluster and its folder; none there is fine."""
-    folder = paths.cluster_dir(name)
+    folder = folder_of(name)
     with interrupts.uninterrupted():
         _kind("delete", "cluster", f"--name={kind_name(name)}", f"--kubeconfig={folder / 'kubeconfig'}")
         shutil.rmtree(folder, ignore_errors=True)
@@ -241,7 +284,10 @@ def _pull(image: str) -> None:
     if subprocess.run(["docker", "image", "inspect", image], capture_output=True, timeout=60).returncode:
         print(f"pulling {image.partition('@')[0]}", flush=True)
         if subprocess.run(["docker", "pull", image]).returncode:
-            raise ClusterError(f"docker cannot pull {image}; CLUSTER=local needs no images")
+            raise ClusterError(
+                f"docker cannot pull {image}. E2E_KIND_IMAGE names another node image; "
+                "the demo and the tests need none with CLUSTER=local"
+            )
 
 
 def _heartbeat(cluster: Cluster, node: str) -> str | None:

@@ -1,7 +1,7 @@
-"""The program `kind`: the one on PATH if it is new enough, else the release's binary, else built from its
-module.
+"""The programs `kind` and `kubectl` for this host's system and architecture.
 
-Node images need a `kind` of their own release or newer to load other images into them.
+A suitable program on PATH comes first, then the binary of its release. `kind` can also be built from its
+module. Node images need a `kind` of their own release or newer to load other images into them.
 """
 
 import hashlib
@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 import urllib.request
-from http.client import HTTPResponse
+from http.client import HTTPException, HTTPResponse
 from pathlib import Path
 from typing import BinaryIO
 
@@ -20,30 +20,55 @@ from e2e.errors import ClusterError
 from e2e.locking import exclusive
 
 RELEASE = f"https://github.com/kubernetes-sigs/kind/releases/download/v{versions.KIND.version}"
+KUBECTL_RELEASE = f"https://dl.k8s.io/release/v{versions.KUBECTL}/bin"
 
 
 def find() -> Path:
-    """The program to use; downloads or builds it once."""
+    """The `kind` to use; downloads or builds it once."""
     on_path = shutil.which("kind")
-    if on_path is not None and _version(on_path) >= _numbers(versions.KIND.version):
+    if on_path is not None and _version(on_path, "-q") >= _numbers(versions.KIND.version):
         return Path(on_path)
+    system, architecture = host = versions.host()
+    if host not in versions.KIND_BINARIES:
+        raise ClusterError(
+            f"no download of kind for {system}/{architecture}: put kind {versions.KIND.version} on PATH"
+        )
     built = build.output_dir(versions.KIND) / "kind"
     if built.exists():
         return built
-    architecture = versions.go_architecture()
-    target = paths.cache_dir() / "bin" / f"kind-v{versions.KIND.version}"
     try:
-        url = f"{RELEASE}/kind-linux-{architecture}"
-        return download(url, versions.KIND_BINARIES[architecture], target)
+        return download(f"{RELEASE}/kind-{system}-{architecture}", versions.KIND_BINARIES[host], cached())
     except ClusterError as error:
         print(f"{error}; building kind from its source", flush=True)
         build.ensure(versions.KIND)
         return built
 
 
+def find_kubectl(minor: str) -> Path:
+    """A `kubectl` for a cluster of this version. Kubernetes supports a difference of one minor version."""
+    wanted = _numbers(minor)[1]
+    on_path = shutil.which("kubectl")
+    if on_path is not None and _version(on_path, "--client")[1:2] in [(wanted + n,) for n in (-1, 0, 1)]:
+        return Path(on_path)
+    system, architecture = host = versions.host()
+    advice = f"put kubectl {minor} on PATH"
+    if host not in versions.KUBECTL_BINARIES:
+        raise ClusterError(f"no download of kubectl for {system}/{architecture}: {advice}")
+    url = f"{KUBECTL_RELEASE}/{system}/{architecture}/kubectl"
+    try:
+        return download(url, versions.KUBECTL_BINARIES[host], cached("kubectl", versions.KUBECTL))
+    except ClusterError as error:
+        raise ClusterError(f"{error}; {advice}") from None
+
+
+def cached(name: str = "kind", version: str = versions.KIND.version) -> Path:
+    """Where a downloaded program is kept. Machines of different kinds can share a home folder."""
+    return paths.cache_dir() / "bin" / "-".join((name, f"v{version}", *versions.host()))
+
+
 def download(url: str, sha256: str, target: Path) -> Path:
     """Fetch a program into `target` unless it is there; a file with another checksum is refused."""
-    with exclusive(paths.cache_dir() / "locks" / ".kind", "another process is downloading kind"):
+    with exclusive(paths.cache_dir() / "locks" / ".kind", "another download is running"):
         if target.exists():
             return target
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -51,7 +76,7 @@ def download(url: str, sha256: str, target: Path) -> Path:
         try:
             with urllib.request.urlopen(url, timeout=30) as answer, partial.open("wb") as file:
                 found = _copy(answer, file, url.rpartition("/")[2])
-        except OSError as error:
+        except (OSError, HTTPException) as error:
             raise ClusterError(f"cannot download {url}: {error}") from None
         if found != sha256:
             raise ClusterError(f"{url} has the SHA-256 {found} instead of {sha256}")
@@ -75,9 +100,9 @@ def _copy(answer: HTTPResponse, file: BinaryIO, name: str) -> str:
     return digest.hexdigest()
 
 
-def _version(program: str) -> tuple[int, ...]:
+def _version(program: str, flag: str) -> tuple[int, ...]:
     try:
-        run = subprocess.run([program, "version", "-q"], capture_output=True, text=True, timeout=20)
+        run = subprocess.run([program, "version", flag], capture_output=True, text=True, timeout=20)
     except (OSError, subprocess.TimeoutExpired):
         return ()
     return _numbers(run.stdout)

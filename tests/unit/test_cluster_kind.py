@@ -1,9 +1,10 @@
-"""The kind backend without Docker: its configuration, and where the program `kind` comes from."""
+"""The kind backend without Docker: its configuration, and where `kind` and `kubectl` come from."""
 
 import functools
 import hashlib
 import http.server
 import json
+import platform
 import stat
 import threading
 from collections.abc import Iterator
@@ -11,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e import kind, kindprogram
+from e2e import kind, kindprogram, versions
 from e2e.errors import ClusterError
 from e2e.options import Options
 
@@ -44,6 +45,12 @@ def test_every_node_waits_for_a_slow_api_server() -> None:
     patches = map(json.loads, kind.configuration(Options())["kubeadmConfigPatches"])
     waits = {patch["kind"]: patch.get("timeouts") for patch in patches}
     assert waits["InitConfiguration"] == waits["JoinConfiguration"] == {"kubernetesAPICall": "5m0s"}
+
+
+@pytest.mark.parametrize(("nodes", "registration"), [(1, {}), (2, {"taints": []})])
+def test_the_taint_of_a_single_node_is_left_to_kind(nodes, registration) -> None:
+    _, first, _ = map(json.loads, kind.configuration(Options(nodes=nodes))["kubeadmConfigPatches"])
+    assert first["nodeRegistration"] == registration
 
 
 @pytest.fixture
@@ -94,3 +101,79 @@ def test_program_on_path_is_taken_if_new_enough(
     monkeypatch.setattr(kindprogram, "download", lambda url, sha256, target: Path("downloaded"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     assert kindprogram.find() == (program if taken else Path("downloaded"))
+
+
+@pytest.fixture
+def pretend(tmp_path, monkeypatch):
+    """Pretend to be another machine, with nothing on PATH. Returns the list of downloads."""
+    downloads = []
+
+    def download(url, sha256, target):
+        downloads.append((url, sha256))
+        return target
+
+    def be(system, machine):
+        monkeypatch.setattr(platform, "system", lambda: system)
+        monkeypatch.setattr(platform, "machine", lambda: machine)
+        return downloads
+
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr(kindprogram, "download", download)
+    return be
+
+
+@pytest.mark.parametrize(
+    ("system", "machine", "host"),
+    [
+        ("Darwin", "arm64", ("darwin", "arm64")),
+        ("Darwin", "x86_64", ("darwin", "amd64")),
+        ("Linux", "aarch64", ("linux", "arm64")),
+        ("Linux", "x86_64", ("linux", "amd64")),
+    ],
+)
+def test_programs_are_fetched_for_the_host(pretend, system, machine, host):
+    downloads = pretend(system, machine)
+    kept = kindprogram.find(), kindprogram.find_kubectl("1.37")
+    assert downloads == [
+        (f"{kindprogram.RELEASE}/kind-{'-'.join(host)}", versions.KIND_BINARIES[host]),
+        (f"{kindprogram.KUBECTL_RELEASE}/{'/'.join(host)}/kubectl", versions.KUBECTL_BINARIES[host]),
+    ]
+    assert all(path.name.endswith("-".join(host)) for path in kept)
+
+
+def test_a_host_without_downloads_is_told_what_to_install(pretend):
+    pretend("FreeBSD", "amd64")
+    with pytest.raises(ClusterError, match=r"kind for freebsd/amd64: put kind 0\.\d+\.\d+ on PATH"):
+        kindprogram.find()
+    with pytest.raises(ClusterError, match=r"kubectl for freebsd/amd64: put kubectl 1\.37 on PATH"):
+        kindprogram.find_kubectl("1.37")
+
+
+@pytest.mark.parametrize(
+    ("version", "taken"), [("1.35.9", False), ("1.36.0", True), ("1.38.1", True), ("1.39.0", False)]
+)
+def test_kubectl_on_path_is_taken_within_one_minor_version(pretend, tmp_path, version, taken):
+    pretend("Darwin", "arm64")
+    program = tmp_path / "kubectl"
+    program.write_text(f"#!/bin/sh\necho Client Version: v{version}\necho Kustomize Version: v5.8.1\n")
+    program.chmod(0o755)
+    assert (kindprogram.find_kubectl("1.37") == program) is taken
+
+
+@pytest.mark.parametrize(
+    ("system", "machine", "copied"),
+    [("Linux", "aarch64", True), ("Linux", "x86_64", False), ("Darwin", "arm64", False)],
+)
+def test_kubectl_comes_from_the_node_only_if_the_host_can_run_it(pretend, tmp_path, system, machine, copied):
+    pretend(system, machine)
+    docker = tmp_path / "docker"  # with a node on arm64
+    docker.write_text('#!/bin/sh\ncase $1 in exec) echo aarch64;; cp) echo copied >"$3";; esac\n')
+    docker.chmod(0o755)
+    target = tmp_path / "bin" / "kubectl"
+    for _ in range(2):
+        kind.provide_kubectl("node", "1.37", target)
+    if copied:
+        assert target.read_text() == "copied\n"
+    else:
+        assert target.readlink() == kindprogram.cached("kubectl", versions.KUBECTL)
