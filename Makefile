@@ -1,5 +1,6 @@
 # Everything starts here and needs only make and Python >= 3.11: the first target that needs packages makes .venv.
 #   make try                  who shares a device and who waits, without a cluster
+#   make kind-up              a kind cluster with the operator and the example driver; needs Docker
 #   make demo                 the story, on a real cluster of its own
 #   make test                 the tests that need no Go, Docker or root
 #   make test-all             all tests that this host can run
@@ -36,10 +37,10 @@ unexport PYTHONHOME PYTHONPATH PYTHONSAFEPATH VIRTUAL_ENV
 # Without bytecode, every process compiles its imports again, which takes seconds.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help python bootstrap try demo test test-all test-long deflake ci lint format bench docs images release build lock clean
+.PHONY: help python bootstrap try kind-up kind-down demo test test-all test-long deflake ci lint format bench docs images release build lock clean
 
 help: ## this list
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 20
+	@awk -F ':.*## ' '/^[a-z-]*:.*## / { printf "  make %-13s%s\n", $$1, $$2 }' Makefile
 	@echo '  variables: PYTHON=, FILE= (try), CLUSTER=auto|local|kind|current, KEEP=1 (demo), STAGES="unit integration", ARGS="-k word" (test)'
 
 python:
@@ -54,6 +55,14 @@ bootstrap: python ## make .venv from the lock file (all others do it themselves)
 try: python ## who shares a device, who waits and why, without a cluster; FILE= takes your manifests
 	@"$(PYTHON)" -m tools.bootstrap cli
 	@exec "$(PY)" -m tools.try_it
+
+kind-up: python ## a kind cluster with the operator and the example driver; run it again after a change
+	@"$(PYTHON)" -m tools.bootstrap cli
+	@exec "$(PY)" -m e2e.quickstart up
+
+kind-down: python ## remove the cluster of kind-up
+	@"$(PYTHON)" -m tools.bootstrap cli
+	@exec "$(PY)" -m e2e.quickstart down
 
 demo: python ## the story on a real cluster; CLUSTER=local|kind|current picks one, KEEP=1 leaves it up
 	@"$(PYTHON)" -m e2e.forecast "$(or $(CLUSTER),auto)"
@@ -101,6 +110,6 @@ release: bootstrap ## images, chart, manifests and command line into dist/releas
 lock: python ## update uv.lock from pyproject.toml; ARGS=--upgrade takes the newest versions
 	@exec "$(PYTHON)" -m tools.bootstrap --lock $(ARGS)
 
-clean: ## remove .venv and caches of this clone; clusters: python -m e2e down
+clean: ## remove .venv and caches of this clone; clusters: make kind-down, python -m e2e down
 	@rm -rf .venv .cache .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache dist build
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +

@@ -16,7 +16,7 @@ from typing import Any, Protocol, TypeVar
 
 import yaml
 
-from e2e import paths, pki, thrift
+from e2e import paths, thrift
 from e2e.api import STRATEGIC_PATCH, ApiClient
 from e2e.errors import ApiError, ClusterError
 
@@ -148,6 +148,8 @@ class Cluster:
         With `node`, the token is bound to that Node object and carries its name, as the token of a pod
         there would.
         """
+        from e2e import pki  # needs cryptography, which `make kind-up` does not install
+
         spec: dict[str, Any] = {"expirationSeconds": seconds}
         if node is not None:
             uid = self.request("GET", f"/api/v1/nodes/{node}")["metadata"]["uid"]
