@@ -35,6 +35,9 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     markdown = INCLUDE.sub(
         lambda found: "\n\n".join(section(*link) for link in SOURCE.findall(found[1])) + "\n\n", markdown
     )
+    # A section with the page's own title needs no second heading.
+    title = markdown.partition("\n")[0]
+    markdown = markdown.replace(f"\n#{title}\n", "\n") if title.startswith("# ") else markdown
     top = "../" * page.file.src_uri.count("/")
     return SOURCE.sub(lambda link: f"]({top}{PAGES[link[1]]}{f'#{link[2]}' if link[2] else ''})", markdown)
 

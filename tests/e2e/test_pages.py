@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 
 import pytest
 from harness.operator import STEADY_LEASE
 from harness.reader import Reader, changes
-from harness.transcripts import Command, Driver, Script, steps
+from harness.transcripts import Command, Driver, Script, sections, steps
 
 from e2e.fixtures import CRDS
 from e2e.installation import AsPods
@@ -16,11 +15,16 @@ from e2e.product import MANIFESTS, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
+#: The way on a cluster of your own. tests/long/test_laptop.py runs the quick start, and the adoption.
 README_SECTIONS = ("Install", "Share a device", "Remove everything")
+#: README shows the single node of kind.
+OWN_CLUSTER = {"sharing-affinity-control-plane": "node-a", " of 1 nodes": " of 2 nodes"}
 #: Every `sh` block is run, except for those that contain one of these texts.
 NOT_RUN = (
     "docker build",  # the nodes have the images
-    "pipx install",  # test_packaging.py installs the command line
+    "make kind-down",  # this and the next two remove the quick start
+    "kind delete",
+    "docker image rm",
     "kubectl kustomize manifests/overlays/default",  # test_platforms.py; here README installs with Helm
 )
 
@@ -28,9 +32,11 @@ NOT_RUN = (
 def steps_of(page):
     text = (ROOT / page).read_text()
     if page == "README.md":
-        sections = dict(re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", text, re.MULTILINE | re.DOTALL))
+        for shown, here in OWN_CLUSTER.items():
+            text = text.replace(shown, here)
+        parts = sections(text)
         # Its own command installs the driver.
-        return [s for name in README_SECTIONS for s in steps(sections[name]) if not isinstance(s, Driver)]
+        return [s for name in README_SECTIONS for s in steps(parts[name]) if not isinstance(s, Driver)]
     return list(steps(text))
 
 

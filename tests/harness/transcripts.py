@@ -66,6 +66,11 @@ def steps(page: str) -> Iterator[Step]:
             yield Script(block["text"])
 
 
+def sections(page: str) -> dict[str, str]:
+    """The text below each second-level heading."""
+    return dict(re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", page, re.MULTILINE | re.DOTALL))
+
+
 def _commands(lines: Sequence[str]) -> Iterator[Command]:
     argv: tuple[str, ...] | None = None
     expected: list[str] = []

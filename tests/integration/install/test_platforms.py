@@ -13,6 +13,7 @@ from harness import quotas
 from harness.operator import ACCOUNT, command, running
 from harness.reader import Reader
 from harness.shell import shell
+from harness.transcripts import sections
 
 from e2e import controlplane, local
 from e2e.cluster import Cluster, wait_for
@@ -50,7 +51,7 @@ def cluster() -> Iterator[Cluster]:
 @pytest.fixture(scope="module")
 def installed(cluster: Cluster) -> Cluster:
     """Operator and both drivers, installed with the commands of README."""
-    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```sh\n(.*?)```", sections((ROOT / "README.md").read_text())["Install"], re.DOTALL)
     operator, driver = (block for block in blocks if "kubectl apply" in block)
     shell(cluster, operator + driver + driver.replace("driver-nic", "driver-fpga"), REGISTRY=REGISTRY)
     return cluster
