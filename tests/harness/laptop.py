@@ -14,14 +14,18 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from e2e import cgroups
+from e2e import cgroups, kindprogram, paths, versions
 from e2e.cluster import wait_for
 from harness import debian
 
 PROGRAMS = ("mmdebstrap", "slirp4netns", "unshare", "nsenter")
-PACKAGES = "ca-certificates,docker-buildx,docker-cli,docker.io,git,iproute2,iptables,make,procps,python3-venv"
+PACKAGES = "ca-certificates,docker-buildx,docker-cli,docker.io,git,iproute2,iptables,make,pipx,procps"
 NODE_IMAGE = os.environ.get("LAPTOP_NODE_IMAGE", "")
 """What `docker save` wrote, for machines that cannot pull kind's node image."""
+BASE_IMAGE = os.environ.get("LAPTOP_BASE_IMAGE", "")
+"""The same for the base image of the Dockerfiles, under its name."""
+NODE_TAG = versions.KIND_IMAGES["1.37"].partition("@")[0]
+"""The node image as README names it."""
 GROUP = f"dra-laptop-{os.getpid()}"
 USER = "dev"
 CUSTOMIZE = (
@@ -56,12 +60,12 @@ def missing() -> str | None:
         return "only root can make one"
     if absent := [program for program in PROGRAMS if shutil.which(program) is None]:
         return f"no {', '.join(absent)}; type: apt-get install mmdebstrap slirp4netns"
-    if NODE_IMAGE:
+    if NODE_IMAGE and BASE_IMAGE:
         return None
     try:
         socket.getaddrinfo("registry-1.docker.io", 443)
     except OSError:
-        return "no Docker Hub; docker save kind's node image elsewhere, name the file in LAPTOP_NODE_IMAGE"
+        return "no Docker Hub; name files of docker save in LAPTOP_NODE_IMAGE and LAPTOP_BASE_IMAGE"
     return None
 
 
@@ -85,13 +89,15 @@ class Laptop:
     ) -> None:
         self._halt()
 
-    def run(self, command: str, user: str = USER, seconds: float = 1800) -> subprocess.CompletedProcess[str]:
+    def run(
+        self, command: str, user: str = USER, seconds: float = 1800, stderr: int = subprocess.STDOUT
+    ) -> subprocess.CompletedProcess[str]:
         """A shell command of a user, in the home folder."""
         return subprocess.run(
             [*self._enter(), "su", "--login", user, "--command", command],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
+            stderr=stderr,
             text=True,
             timeout=seconds,
         )
@@ -102,12 +108,30 @@ class Laptop:
         subprocess.run(["git", "clone", "--quiet", f"file://{repository}", str(target)], check=True)
         self.run(f"chown --recursive {USER}: /home/{USER}/clone", user="root")
 
-    def _load(self, archive: Path) -> None:
-        """Node image for all that the user does."""
-        shutil.copy(archive, self.root / "node-image.tar")
-        loaded = self.run("docker load --quiet --input /node-image.tar", user="root").stdout.split()[-1]
-        with (self.root / "home" / USER / ".profile").open("a") as profile:
-            profile.write(f"export E2E_KIND_IMAGE={loaded}\n")
+    def programs(self) -> str:
+        """Put kind and kubectl into a folder that is not on the user's PATH, and return the folder."""
+        folder = "opt/programs"
+        (self.root / folder).mkdir(exist_ok=True)
+        shutil.copy(kindprogram.find(), self.root / folder / "kind")
+        copy = f"docker run --rm --entrypoint=cat {NODE_TAG} /usr/bin/kubectl >/{folder}/kubectl"
+        self.run(f"{copy} && chmod 755 /{folder}/kubectl", user="root").check_returncode()
+        return f"/{folder}"
+
+    def _load(self, archive: str) -> str:
+        """Load a file of `docker save`, and return the name of its image."""
+        with Path(archive).open("rb") as file:
+            load = [*self._enter(), "docker", "load", "--quiet"]
+            return subprocess.check_output(load, stdin=file, text=True).split()[-1]
+
+    def _work_offline(self) -> None:
+        """Give the user what would come from Docker Hub and from kind's release."""
+        self.run(f"docker tag {self._load(NODE_IMAGE)} {NODE_TAG}").check_returncode()
+        home = self.root / "home" / USER
+        with (home / ".profile").open("a") as profile:
+            profile.write(f"export E2E_KIND_IMAGE={NODE_TAG}\n")
+        cache = f".cache/{paths.PROJECT}/bin"
+        self.run(f"mkdir -p {cache}").check_returncode()
+        shutil.copy(kindprogram.find(), home / cache / kindprogram.cached().name)
 
     def _boot(self) -> None:
         debian.unpack(debian.file_system("laptop", PACKAGES, CUSTOMIZE), self.root)
@@ -125,7 +149,9 @@ class Laptop:
         self._start(*self._enter(), "sh", "-c", f"exec dockerd {options} >/var/log/dockerd.log 2>&1")
         wait_for("docker answers", lambda: self.run("docker version", seconds=30).returncode == 0, 60)
         if NODE_IMAGE:
-            self._load(Path(NODE_IMAGE))
+            self._work_offline()
+        if BASE_IMAGE:
+            self._load(BASE_IMAGE)
 
     def _halt(self) -> None:
         """The first process takes all others with it."""

@@ -62,11 +62,14 @@ class Reader:
         app = f"\\1image: {images.TEST}\n\\1args: [sleep, '86400']"
         (self.folder / name).write_text(re.sub(r"( +)image: registry\S+", app, text))
 
-    def problem(self, script, expected):
-        command = ["bash", "-euo", "pipefail", "-c", f"{script} 2>&1" if script.startswith(WARNS) else script]
-        run = subprocess.run(
+    def execute(self, command):
+        return subprocess.run(
             command, cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=360
         )
+
+    def problem(self, script, expected):
+        command = ["bash", "-euo", "pipefail", "-c", f"{script} 2>&1" if script.startswith(WARNS) else script]
+        run = self.execute(command)
         code = int(any(FAILURE.match(line) for line in expected))
         shown = f"$ {script}\n{run.stdout}{run.stderr}\n"
         if run.returncode != code:
