@@ -11,7 +11,6 @@ import shlex
 import shutil
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -20,7 +19,7 @@ from typing import Any
 
 import yaml
 
-from e2e import diagnosis, interrupts, kind, kindprogram, paths
+from e2e import diagnosis, interrupts, kind, kindprogram, paths, progress
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import FAILURES, ClusterError
 from e2e.images import archives
@@ -66,7 +65,7 @@ def up() -> None:
     with _step(f"[1/4] {'Using' if exists else 'Creating'} the kind cluster {NAME}"):
         cluster = _resume() if exists else kind.up(Options(name=NAME, nodes=1))
         write_activation(cluster.folder)
-    with _step("[2/4] Building the images of operator and driver"):
+    with _step("[2/4] Building the images of operator and driver", has_own_bar=True):
         built = {
             application.image: archives.application_archive(application, architecture=cluster.architecture())
             for application in (archives.OPERATOR, archives.DRIVER)
@@ -168,25 +167,17 @@ def _wait_healthy(cluster: Cluster, workloads: Sequence[Object]) -> None:
     run = subprocess.run([*doctor, f"--kubeconfig={cluster.kubeconfig}"], capture_output=True, text=True)
     if run.returncode:
         raise ClusterError(f"sharing-affinity doctor found a problem:\n{run.stdout}{run.stderr}")
-    print("      sharing-affinity doctor finds nothing wrong", flush=True)
+    print("    sharing-affinity doctor finds nothing wrong", flush=True)
 
 
 @contextmanager
-def _step(title: str) -> Iterator[None]:
-    """Print a title, and a sign of life every quarter of a minute."""
+def _step(title: str, *, has_own_bar: bool = False) -> Iterator[None]:
+    """Print a title, signs of life, and how long the step took."""
     print(title, flush=True)
-    start, ended = time.monotonic(), threading.Event()
-
-    def tick() -> None:
-        while not ended.wait(15):
-            print(f"      still at work after {time.monotonic() - start:.0f} s", flush=True)
-
-    threading.Thread(target=tick, daemon=True).start()
-    try:
+    start = time.monotonic()
+    with progress.during("still at work", has_own_bar=has_own_bar):
         yield
-    finally:
-        ended.set()
-    print(f"      done after {time.monotonic() - start:.0f} s", flush=True)
+    print(f"    done after {time.monotonic() - start:.0f} s", flush=True)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -15,7 +15,10 @@ from harness.transcripts import Driver, Script, sections, steps
 ROOT = Path(__file__).parents[2]
 README = sections((ROOT / "README.md").read_text())
 ACTIVATE = ". .cache/kind/activate"
-PODS = "kubectl get pods --all-namespaces --no-headers -o custom-columns=:metadata.name"
+PODS = (
+    "kubectl get pods --all-namespaces -o go-template="
+    "'{{range .items}}{{if not .metadata.deletionTimestamp}}{{.metadata.name}} {{end}}{{end}}'"
+)
 #: The kubeconfig of a user who has another cluster.
 OTHER_CLUSTER = """\
 apiVersion: v1
@@ -101,7 +104,7 @@ def test_quick_start_with_make(user):
     user.output("echo '# changed' >>driver/affinity_driver/__init__.py; make kind-up; git checkout driver")
     replaced = before - set(user.output(PODS).split())
     assert [name.rpartition("-")[0] for name in replaced] == ["affinity-driver-nic"]
-    (driver,) = (name for name in set(user.output(PODS).split()) - before)
+    (driver,) = set(user.output(PODS).split()) - before
     changed = f"kubectl exec -n sharing-affinity-drivers {driver} -- cat /app/affinity_driver/__init__.py"
     assert user.output(changed).endswith("# changed\n")
 
@@ -121,6 +124,11 @@ def test_quick_start_by_hand(user):
     user.read("Share a device")
     print(f"from the clone to two settings on shared devices: {time.monotonic() - start:.0f} s")
     user.read("Adopt a driver")
+    # README shows one pod, because either VLAN can get the first NIC.
+    user.output("kubectl apply -f examples/two-vlans.yaml")
+    user.output("kubectl wait --for=condition=Ready pods --all --timeout=3m")
+    held = re.findall(r"(vlan=\d+) +slots \S+ +(\d+)", user.output("sharing-affinity locks"))
+    assert sorted(held) == [("vlan=10", "2"), ("vlan=20", "1")]
     user.output(block("Remove everything", "kind delete cluster"))
     user.output(block("Remove everything", "docker image rm"))
     assert_nothing_is_left(user)
