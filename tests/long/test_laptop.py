@@ -100,8 +100,9 @@ def test_quick_start_with_make(user):
     assert set(user.output(PODS).split()) == before
 
     # After a restart of Docker, `make clean`, and a change to the driver.
-    user.output("docker stop sharing-affinity-control-plane; rm -r .cache/kind")
-    user.output("echo '# changed' >>driver/affinity_driver/__init__.py; make kind-up; git checkout driver")
+    user.output("docker stop sharing-affinity-control-plane")
+    user.output("echo '# changed' >>driver/affinity_driver/__init__.py")
+    user.output("rm -r .cache/kind; make kind-up; git checkout driver")
     replaced = before - set(user.output(PODS).split())
     assert [name.rpartition("-")[0] for name in replaced] == ["affinity-driver-nic"]
     (driver,) = set(user.output(PODS).split()) - before
