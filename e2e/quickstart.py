@@ -65,11 +65,11 @@ def up() -> None:
     with _step(f"[1/4] {'Using' if exists else 'Creating'} the kind cluster {NAME}"):
         cluster = _resume() if exists else kind.up(Options(name=NAME, nodes=1))
         write_activation(cluster.folder)
-    with _step("[2/4] Building the images of operator and driver", has_own_bar=True):
-        built = {
-            application.image: archives.application_archive(application, architecture=cluster.architecture())
-            for application in (archives.OPERATOR, archives.DRIVER)
-        }
+    print("[2/4] Building the images of operator and driver", flush=True)  # each build shows its progress
+    built = {
+        application.image: archives.application_archive(application, architecture=cluster.architecture())
+        for application in (archives.OPERATOR, archives.DRIVER)
+    }
     try:
         with _step(f"[3/4] Loading the images, and applying {OVERLAY.relative_to(archives.ROOT)}"):
             workloads = _install(cluster, built)
@@ -171,11 +171,11 @@ def _wait_healthy(cluster: Cluster, workloads: Sequence[Object]) -> None:
 
 
 @contextmanager
-def _step(title: str, *, has_own_bar: bool = False) -> Iterator[None]:
+def _step(title: str) -> Iterator[None]:
     """Print a title, signs of life, and how long the step took."""
     print(title, flush=True)
     start = time.monotonic()
-    with progress.during("still at work", has_own_bar=has_own_bar):
+    with progress.during("still at work"):
         yield
     print(f"    done after {time.monotonic() - start:.0f} s", flush=True)
 
