@@ -38,7 +38,7 @@ spec:
     spec:
       containers:
       - args: [run]
-        image: localhost/sharing-affinity/operator:0.3.0
+        image: localhost/sharing-affinity/operator:0.4.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           postStart:
@@ -107,7 +107,7 @@ spec:
     spec:
       containers:
       - args: [webhook]
-        image: localhost/sharing-affinity/operator:0.3.0
+        image: localhost/sharing-affinity/operator:0.4.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           postStart:
