@@ -90,9 +90,9 @@ def run(args: argparse.Namespace) -> int:
     findings = _access.ask(args, lambda client: _check_all(client, checks, args.lease))
     if denied := ", ".join(dict.fromkeys(f.check for f in findings if isinstance(f, Denied))):
         check_results.show_partial(
-            findings, args.output, f"your permissions do not allow these checks: {denied}"
+            findings, args.output, f"your permissions do not allow these checks: {denied}", wrap=True
         )
-    return check_results.show(findings, args.output)
+    return check_results.show(findings, args.output, wrap=True)
 
 
 async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[Finding]:

@@ -23,3 +23,15 @@ def test_people_see_warnings_and_programs_get_no_new_verdict(capsys):
     assert [line[:7] for line in capsys.readouterr().out.splitlines()[1:3]] == ["warning", "unknown"]
     assert check_results.show(findings, "json") == 0
     assert {one["verdict"] for one in json.loads(capsys.readouterr().out)["findings"]} == {"unknown"}
+
+
+def test_very_long_rows_can_be_wrapped_in_a_pipe(capsys):
+    def lines(*findings):
+        check_results.show(findings, "table", wrap=True)
+        return capsys.readouterr().out.strip().splitlines()
+
+    long = Finding("workloads", WRONG, "a pod would wait " * 10, "add a default " * 10)
+    printed = lines(long)
+    assert max(map(len, printed)) <= 120
+    assert f"{long.found}; {long.remedy}".split() == " ".join(printed[1:]).split()[2:]
+    assert len(lines(Finding("workloads", WRONG, long.found, "add a default"))) == 2

@@ -12,28 +12,37 @@ from sharing_affinity.cli._printing import formats
 from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 _OTHER_COLUMNS: Final = 50
+_LONG_ROW: Final = 200
+"""In a pipe, a table whose texts take more characters side by side is wrapped."""
+_WRAPPED: Final = 120
 
 
-def show(findings: Sequence[Finding], output: str, *, finished: bool = True) -> int:
-    """Print the findings. Returns the exit code. A check that has not ``finished`` is no success."""
+def show(findings: Sequence[Finding], output: str, *, finished: bool = True, wrap: bool = False) -> int:
+    """Print the findings. Returns the exit code. A check that has not ``finished`` is no success.
+
+    With ``wrap``, very long rows take several lines also in a pipe.
+    """
     healthy = finished and all(finding.verdict != WRONG for finding in findings)
+    widths = (max((len(getattr(f, column)) for f in findings), default=0) for column in ("found", "remedy"))
+    is_wide = wrap and sum(widths) > _LONG_ROW
     if output != "table":
         # Programs rely on three verdicts.
         stable = [replace(f, verdict=UNKNOWN) if f.verdict == WARNING else f for f in findings]
         content = {"healthy": healthy, "findings": [asdict(finding) for finding in stable]}
         sys.stdout.write(formats.as_text(content, output))
-    elif any(len(finding.found) > formats.width() - _OTHER_COLUMNS for finding in findings):
+    elif is_wide or any(len(finding.found) > formats.width() - _OTHER_COLUMNS for finding in findings):
         # Only the last column is wrapped.
         texts = [(f.verdict, f.check, f"{f.found}; {f.remedy}" if f.remedy else f.found) for f in findings]
-        formats.table("", ("VERDICT", "CHECK", "FOUND, AND WHAT TO DO"), texts)
+        most = _WRAPPED if is_wide else sys.maxsize
+        formats.table("", ("VERDICT", "CHECK", "FOUND, AND WHAT TO DO"), texts, most)
     else:
         rows = [(finding.verdict, finding.check, finding.found, finding.remedy) for finding in findings]
         formats.table("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
     return GOOD if healthy else FINDINGS
 
 
-def show_partial(findings: Sequence[Finding], output: str, gap: str) -> NoReturn:
+def show_partial(findings: Sequence[Finding], output: str, gap: str, *, wrap: bool = False) -> NoReturn:
     """Print findings that are too few for a verdict, and end with the ``gap``."""
-    show(findings, output, finished=False)
+    show(findings, output, finished=False, wrap=wrap)
     sys.stdout.flush()
     raise CommandError(gap, FINDINGS if any(finding.verdict == WRONG for finding in findings) else NO_ACCESS)

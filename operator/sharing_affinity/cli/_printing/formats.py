@@ -61,13 +61,16 @@ def wrap(text: str, indent: str = "", first: str | None = None) -> str:
     )
 
 
-def table(title: str, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print a table. On a terminal, the last column is wrapped, and columns without room go below the row."""
+def table(title: str, columns: Sequence[str], rows: Iterable[Sequence[str]], most: int = sys.maxsize) -> None:
+    """Print a table. On a terminal, the last column is wrapped, and columns without room go below the row.
+
+    ``most`` is the width at which the last column is wrapped also in a pipe.
+    """
     listed = [tuple(columns), *(tuple(row) for row in rows)]
     count = next((n for n in range(len(columns), 1, -1) if fits([row[:n] for row in listed])), 1)
     widths = [max(len(row[i]) for row in listed) for i in range(count - 1)]
     indent = " " * (sum(widths) + 2 * len(widths))
-    room = width() - len(indent)
+    room = min(width(), most) - len(indent)
     if title:
         print(title)
     for number, row in enumerate(listed):
