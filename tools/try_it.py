@@ -1,13 +1,9 @@
 """`make try`: run `sharing-affinity simulate` on an example, or on the manifests that `FILE` names."""
 
-import contextlib
 import glob
-import io
-import json
 import os
 import shlex
 import sys
-from pathlib import Path
 
 from sharing_affinity import cli
 
@@ -15,10 +11,6 @@ EXAMPLE = "examples/fpga-bitstream.yaml"
 INTRODUCTION = """\
 An FPGA holds one bitstream at a time, so only pods that need the same bitstream can share it.
 In this example, four pods ask two FPGAs for three bitstreams.
-"""
-NO_DEVICES = f"""\
-The manifests have no devices with sharing affinity. Add Nodes, DeviceClasses, ResourceSlices and extractors,
-as in {EXAMPLE}.
 """
 
 
@@ -37,12 +29,6 @@ def files_of(text: str) -> list[str]:
     )
 
 
-def _has_no_devices(command: list[str]) -> bool:
-    with contextlib.redirect_stdout(io.StringIO()) as output, contextlib.redirect_stderr(io.StringIO()):
-        code = cli.main([*command, "-o", "json"])
-    return code == 0 and not json.loads(output.getvalue())["devices"]
-
-
 def main() -> int:
     given = os.environ.get("FILE", "").strip()
     files = files_of(given or EXAMPLE)
@@ -54,9 +40,6 @@ def main() -> int:
         return code
     if not given:
         print("With your own manifests: make try FILE=manifests.yaml")
-    # A pipe cannot be read a second time.
-    elif all(Path(file).is_file() or Path(file).is_dir() for file in files) and _has_no_devices(command):
-        print(NO_DEVICES)
     print("On a real cluster: make demo")
     return 0
 

@@ -30,11 +30,12 @@ from sharing_affinity.api import (
     names,
 )
 from sharing_affinity.api.bounds import AcceptedValues
-from sharing_affinity.api.cost_advice import estimated_cost
+from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.lenient import lenient_slices
 from sharing_affinity.api.reasons import PoolState as PoolState
+from sharing_affinity.api.spelling import meant
 from sharing_affinity.api.taints import Taint
 
 REMEDIES: Final = {
@@ -100,6 +101,12 @@ class Pool:
     gone, the kubelet deletes only its ResourceSlices."""
     keeps_setting: bool = False
     """A device still has its setting when its last holder has ended."""
+    shareable: bool = False
+    """Several claims can use one of its devices."""
+    remedy: str = ""
+    """What has to happen, if :data:`REMEDIES` does not say it."""
+    wrong_driver: bool = False
+    """The pool cannot be used because of a mistake in the SharingAffinityDriver."""
 
     @property
     def id(self) -> PoolId:
@@ -161,7 +168,8 @@ def leftover_remedy(selection: str, plural: str = names.SLICE_PLURAL) -> str:
 
 def describe(pool: Pool) -> str:
     """The message of a pool, with what has to happen next."""
-    remedy = leftover_remedy(" ".join(pool.leftovers)) if pool.leftovers else REMEDIES.get(pool.state)
+    usual = pool.remedy or REMEDIES.get(pool.state)
+    remedy = leftover_remedy(" ".join(pool.leftovers)) if pool.leftovers else usual
     return f"{pool.message}; {remedy}" if pool.message and remedy else pool.message
 
 
@@ -205,6 +213,8 @@ class _Verdict(NamedTuple):
     state: PoolState
     message: str = ""
     complete: bool = False
+    remedy: str = ""
+    wrong_driver: bool = False
 
 
 def validate(
@@ -268,7 +278,8 @@ def validate(
     if not facts.affinity:
         facts = _without_unknown(facts, rules, rule_fences)
     found = (check(facts) for check in CHECKS)
-    state, message, complete = next(filter(None, found), _Verdict(PoolState.JOINED, complete=True))
+    verdict = next(filter(None, found), _Verdict(PoolState.JOINED, complete=True))
+    state, message, complete = verdict[:3]
     replaced = _replaced([*all_slices, *all_metadata], generation) if facts.affinity else ""
     takes = complete and (state is PoolState.JOINED or not facts.affinity)
     node_names = {s.node_name for s in facts.members}
@@ -292,6 +303,9 @@ def validate(
         accepted_values=accepted_values,
         leftovers=facts.leftovers,
         keeps_setting=keeps_setting and facts.affinity and bool(facts.extractors),
+        shareable=any(entry.device.allow_multiple for entry in facts.devices),
+        remedy=verdict.remedy,
+        wrong_driver=verdict.wrong_driver,
     )
 
 
@@ -320,14 +334,19 @@ def _unknown_field(facts: _Facts) -> _Verdict | None:
         return None
     if facts.declared is not None and facts.declared.unsupported:
         named = f"{names.DRIVER_KIND} {facts.declared.meta.name}"
-        message = f"{named} uses {facts.declared.unsupported[0]}, which this version does not implement"
-        return _Verdict(PoolState.UNSUPPORTED, message)
+        return _unsupported(named, facts.declared.unsupported[0])._replace(wrong_driver=True)
     owners: tuple[ResourceSlice | MetadataSlice, ...] = (*facts.members, *facts.metadata)
     for owner in owners:
         for path in owner.unknown_fields() if isinstance(owner, ResourceSlice) else owner.unsupported:
-            message = f"slice {owner.meta.name} uses {path}, which this version does not implement"
-            return _Verdict(PoolState.UNSUPPORTED, message)
+            return _unsupported(f"slice {owner.meta.name}", path)
     return None
+
+
+def _unsupported(owner: str, path: str) -> _Verdict:
+    if name := meant(path):
+        remedy = f'correct the spelling; did you mean "{name}"?'
+        return _Verdict(PoolState.UNSUPPORTED, f"{owner} has the unknown field {path}", remedy=remedy)
+    return _Verdict(PoolState.UNSUPPORTED, f"{owner} uses {path}, which this version does not implement")
 
 
 def _missing_members(facts: _Facts) -> _Verdict | None:
@@ -379,7 +398,15 @@ def _bad_extractors(facts: _Facts) -> _Verdict | None:
     if facts.declared is not None:
         owners = [facts.declared]
     problem = next(extractor_problems(owners, facts.estimate), None)
-    return _Verdict(PoolState.INVALID, problem.message) if problem is not None else None
+    if problem is None:
+        return None
+    declared, remedy = facts.declared is not None, ""
+    for extractor in (extractor for owner in owners for extractor in owner.extractors):
+        if not remedy and (facts.estimate(extractor.expression) or 0) > names.POOL_COST_BUDGET:
+            advice = cost_advice(extractor.expression, declared=declared)
+            remedy = f"correct the extractor of key {extractor.name}: {advice}"
+    remedy = remedy or (f"correct the {names.DRIVER_KIND}" if declared else "")
+    return _Verdict(PoolState.INVALID, problem.message, remedy=remedy, wrong_driver=declared)
 
 
 def _without_fence(facts: _Facts) -> _Verdict | None:

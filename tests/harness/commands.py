@@ -50,10 +50,11 @@ class Cli:
             code = int(ended.code or 0)
         return (code, *self._capsys.readouterr())
 
-    def answer(self, command: str, *argv: str, code: int = 0) -> JSON:
-        """The JSON answer of a command that ends with this code."""
+    def answer(self, command: str, *argv: str, code: int = 0, warning: str = "") -> JSON:
+        """The JSON answer of a command with this exit code. It may only warn once, with ``warning``."""
         found, out, err = self.run(command, *argv, "-o", "json")
-        assert (found, err) == (code, "")
+        assert found == code
+        assert [warning in line for line in err.splitlines()] == [True] * bool(warning), err
         content: JSON = json.loads(out)
         schemas.validator(command).validate(content)
         return content

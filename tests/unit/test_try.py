@@ -24,8 +24,8 @@ def attempt(monkeypatch, capsys):
 
 
 def test_the_example_shows_who_shares_and_who_waits_and_why(attempt):
-    code, output, _ = attempt("")
-    assert code == 0
+    code, output, errors = attempt("")
+    assert (code, errors) == (0, "")
     assert len(re.findall(r"inference-\S+ +node-b/fpga-0", output)) == 2
     assert re.search(r"video-1 .*locked to other values", output)
     assert output.endswith("make demo\n")
@@ -37,7 +37,6 @@ def test_make_passes_on_a_path_with_a_blank_and_a_quote(tmp_path):
     command = ["make", "try", f"FILE={file}", "PYTHON=true", f"PY={sys.executable}"]
     output = subprocess.check_output(command, cwd=ROOT, text=True)
     assert "subnet=subnet-y" in output
-    assert try_it.NO_DEVICES not in output
 
 
 def test_several_files_and_patterns(attempt):
@@ -47,9 +46,9 @@ def test_several_files_and_patterns(attempt):
 
 
 def test_manifests_without_devices_get_advice(attempt):
-    code, output, _ = attempt("examples/first-shared-device.yaml")
+    code, _, errors = attempt("examples/first-shared-device.yaml")
     assert code == 0
-    assert try_it.NO_DEVICES in output
+    assert errors.count("the files have no Nodes, no ResourceSlices") == 1
 
 
 @pytest.mark.parametrize("name", ["not there.yaml", "it's gone.yaml", "broken.yaml"])

@@ -13,9 +13,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import KeyMap, shorten
 from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.spelling import is_slip
 
 LOCK_LIMITS: Final = "lockLimits"
 ACCEPTED_VALUES: Final = "acceptedValues"
@@ -48,15 +49,23 @@ class AcceptedValues:
             if (index := bisect_left(accepted, value)) == len(accepted) or accepted[index] != value:
                 names = {"request": request, "key": key, "driver": driver}
                 own = f"claim has {key}={shorten(value)}"
-                return Cause.NOT_ACCEPTED(**names, accepted=_around(accepted, index), values=own)
+                names["accepted"] = _around(accepted, index)
+                # Events name no value of a claim, so the nearest accepted one points to a typo.
+                if meant := next((one for one in _near(accepted, index) if is_slip(value, one)), ""):
+                    return Variant.MISSPELT_VALUE(**names, meant=shorten(meant), values=own)
+                return Cause.NOT_ACCEPTED(**names, values=own)
         return None
 
 
-def _around(values: Sequence[str], index: int) -> str:
-    """List the values near a position, because a mistyped one mostly begins like the right one."""
+def _near(values: Sequence[str], index: int) -> Sequence[str]:
+    """The values near a position, because a mistyped one mostly begins like the right one."""
     start = max(min(index - _LISTED // 2, len(values) - _LISTED), 0)
+    return values[start : start + _LISTED]
+
+
+def _around(values: Sequence[str], index: int) -> str:
     more = f" and {len(values) - _LISTED} more" if len(values) > _LISTED else ""
-    return ", ".join(f'"{shorten(value)}"' for value in values[start : start + _LISTED]) + more
+    return ", ".join(f'"{shorten(value)}"' for value in _near(values, index)) + more
 
 
 def read_lock_limits(spec: Reader, unsupported: list[str]) -> LockLimits | None:

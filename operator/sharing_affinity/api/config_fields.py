@@ -147,6 +147,14 @@ def mismatch(extractor: Extractor, config: Mapping[str, Any]) -> str:
 
 def misspellings(config: Mapping[str, Any], expression: str, others: Iterable[str]) -> Iterator[str]:
     """Name the fields that resemble an absent field of ``expression``, and that no expression reads."""
+    for found, absent in misspellings_of(config, expression, others):
+        yield f"field {_quoted(found)} is not read; did you mean {_quoted(absent)}?"
+
+
+def misspellings_of(
+    config: Mapping[str, Any], expression: str, others: Iterable[str]
+) -> Iterator[tuple[Path, Path]]:
+    """As `misspellings`: each field of the config, with the field of the expression."""
     read = (field.path for text in (expression, *others) for field in _meant_for([config], text))
     known = {path[: end + 1] for path in read for end in range(len(path))} | {(name,) for name in _TYPE}
     for field in _meant_for([config], expression):
@@ -157,7 +165,7 @@ def misspellings(config: Mapping[str, Any], expression: str, others: Iterable[st
             outer = field.path[:depth]
             if name not in inner and (typo := closest(name, [n for n in inner if (*outer, n) not in known])):
                 known.add((*outer, typo))
-                yield f"field {_quoted((*outer, typo))} is not read; did you mean {_quoted((*outer, name))}?"
+                yield (*outer, typo), (*outer, name)
             inner = inner.get(name)
 
 

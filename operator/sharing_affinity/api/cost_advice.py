@@ -7,8 +7,11 @@ keeps the size. The advice is that rewrite, made on the text.
 
 from __future__ import annotations
 
+import json
 import re
 from typing import Final
+
+from sharing_affinity.api.config_fields import plain_field
 
 _MAX_SHOWN: Final = 300
 """Characters of a rewritten expression that a message repeats."""
@@ -31,15 +34,31 @@ def estimated_cost(estimate: int) -> str:
     return "the estimated cost " + ("has no bound" if estimate >= _NO_BOUND else f"is {estimate}")
 
 
-def cost_advice(*expressions: str) -> str:
-    """Say how to lower the cost of these expressions, as the last clause of a message."""
+def quoted(expression: str) -> str:
+    """Quote an expression for YAML, which reads the colon of a bare condition as a mapping."""
+    one_line = re.sub(r"\s*\n\s*", " ", expression.strip())
+    return json.dumps(one_line, ensure_ascii=False) if "'" in one_line else f"'{one_line}'"
+
+
+def field_advice(field: str) -> str:
+    """Advise a ``field`` in place of an expression. YAML would read some bare names as booleans or null."""
+    is_word = field.lower() in ("y", "n", "yes", "no", "on", "off", "true", "false", "null")
+    return f"replace the expression with `field: {json.dumps(field) if is_word else field}`"
+
+
+def cost_advice(*expressions: str, declared: bool = False) -> str:
+    """Say how to lower the cost of these expressions, as the last clause of a message.
+
+    ``declared``: they are those of a SharingAffinityDriver, which can name a ``field``.
+    """
     for expression in expressions:
         rewritten = _OR_VALUE.sub(_as_condition, expression)
+        if rewritten != expression and declared and (field := plain_field(expression)):
+            return f"the result of orValue() has no known size, so {field_advice(field)}"
         if rewritten != expression and len(rewritten) <= _MAX_SHOWN:
-            one_line = re.sub(r"\s*\n\s*", " ", rewritten.strip())
-            return f"the result of orValue() has no known size, so write: {one_line}"
+            return f"the result of orValue() has no known size, so write: {quoted(rewritten)}"
     if any(map(_OPTIONAL.search, expressions)):
-        return f"{_MANUAL}; read an optional field as in {_EXAMPLE}"
+        return f"{_MANUAL}; read an optional field as in {quoted(_EXAMPLE)}"
     return _MANUAL
 
 

@@ -1,7 +1,8 @@
 """The reasons why a pod, a node or a device cannot be used.
 
 A :class:`Cause` is a kind of reason, with its text, advice, and who can act. A :class:`Finding` is a cause
-with the names of objects. Code compares causes, never texts.
+with the names of objects. Code compares causes, never texts. Programs rely on causes too, so a special case
+gets a :class:`Variant`: the same cause in more exact words.
 
 More people may read Events and conditions than claims. So texts name keys, devices and objects, but never a
 value of a claim. `Finding.values` has these for people who may read the claim.
@@ -155,6 +156,12 @@ class Cause(Enum):
         "run `sharing-affinity doctor` to see why the devices are not tainted",
         Actor.ADMINISTRATOR,
     )
+    NATIVE_CLAIM = (
+        "claim {claim}: request {native} needs a native pool, and {ordinary} needs ordinary devices. With "
+        "the native feature, kube-scheduler allocates both, but such a claim is not simulated",
+        "leave the claim as it is",
+        Actor.NOBODY,
+    )
     NOTHING_PUBLISHED = (
         "claim {claim}: no driver publishes a device that matches request {request}",
         "check that the driver runs (`kubectl get resourceslices`), and the selectors of the DeviceClass",
@@ -293,8 +300,8 @@ class Cause(Enum):
     )
     NOT_A_STRING = (
         "claim {claim}: the value of sharing affinity key {key} is not a string",
-        "recreate the claim with the value in quotes; if the driver needs a number, its extractor has to "
-        "convert it",
+        "recreate the claim with the value in quotes; if the driver needs a number, an administrator has to "
+        "change its extractor, and `sharing-affinity lint` says how",
         Actor.OWNER,
     )
     INVALID_EXTRACTOR = (
@@ -504,6 +511,12 @@ class Cause(Enum):
     CORDONED_DEVICES = (
         "the cordoned device(s) {devices} would serve the pod",
         "run `kubectl sharing-affinity uncordon device {device}` if the maintenance is over",
+        Actor.ADMINISTRATOR,
+    )
+    # An extractor that reads no claim at all. This stands beside the reasons of the nodes, too.
+    UNREAD_CONFIGS = (
+        'no claim has the {noun} "{wanted}" that key {key} of driver {driver} is read from',
+        "if the claims are right, correct the extractor; {remedy}",
         Actor.ADMINISTRATOR,
     )
     # A device, or all devices of a node.
@@ -773,6 +786,64 @@ class Cause(Enum):
         return Finding(self, tuple((name, str(value)) for name, value in names.items()), values)
 
 
+class Variant(Enum):
+    """Special cases of causes. Each has its cause, and its own text, advice and actor."""
+
+    REFUSED_DRIVER = (
+        Cause.UNFENCED,
+        "SharingAffinityDriver {driver} is not accepted, so kube-scheduler allocates its devices without "
+        "comparing keys",
+        "correct its extractor: {problem}",
+        Actor.ADMINISTRATOR,
+    )
+    WRONG_DRIVER = (Cause.NO_POOL, Cause.NO_POOL.text, Cause.NO_POOL.advice, Actor.ADMINISTRATOR)
+    HALF_NATIVE = (
+        Cause.MIXED_CLAIM,
+        "claim {claim}: request {managed} needs devices that the operator allocates, but {ordinary} needs a "
+        "native pool of kube-scheduler",
+        Cause.MIXED_CLAIM.advice,
+        Actor.OWNER,
+    )
+    MISSPELT_CLAIM = (
+        Cause.UNSUPPORTED_CLAIM,
+        "claim {claim} has the unknown field {field}",
+        'did you mean "{meant}"?',
+        Actor.OWNER,
+    )
+    MISSPELT_CLASS = (
+        Cause.UNSUPPORTED_CLASS,
+        "claim {claim}: DeviceClass {device_class} has the unknown field {field}",
+        'did you mean "{meant}"?',
+        Actor.ADMINISTRATOR,
+    )
+    MISSPELT_POD = (
+        Cause.UNSUPPORTED_POD,
+        "the pod has the unknown field {field}",
+        'did you mean "{meant}"?',
+        Actor.OWNER,
+    )
+    MISSPELT_VALUE = (
+        Cause.NOT_ACCEPTED,
+        Cause.NOT_ACCEPTED.text,
+        Cause.NOT_ACCEPTED.advice + '; did you mean "{meant}"?',
+        Actor.OWNER,
+    )
+    NOT_SHAREABLE = (
+        Cause.IN_USE,
+        "device is in use, and is not shareable (no allowMultipleAllocations)",
+        "if claims with equal keys can share a device, let driver {driver} publish it with "
+        "allowMultipleAllocations: true; otherwise add devices, or free one",
+        Actor.DRIVER,
+    )
+
+    def __init__(self, cause: Cause, text: str, advice: str, actor: Actor) -> None:
+        self.cause, self.text, self.advice, self.actor = cause, text, advice, actor
+
+    def __call__(self, *, values: str = "", **names: object) -> Finding:
+        """Return the finding for the objects that the texts name."""
+        return replace(self.cause(values=values, **names), variant=self)
+
+
 _RANK: Final[Mapping[Cause, int]] = {cause: rank for rank, cause in enumerate(Cause)}
 CORRECTABLE: Final = (Cause.NO_KEYS, Cause.REQUEST_POLICY, Cause.TOO_LARGE, Cause.TOGETHER)
 """The causes whose advice a `Correction` replaces."""
@@ -810,22 +881,24 @@ class Finding:
     values: str = ""
     lasting: bool = False
     """Whether the pods in the way do not end by themselves."""
+    variant: Variant | None = None
 
     def __str__(self) -> str:
-        return self.cause.text.format(**dict(self.names))
+        return (self.variant or self.cause).text.format(**dict(self.names))
 
     @property
     def advice(self) -> str:
-        advice = _WITHOUT_WAITING[self.cause] if self.lasting else self.cause.advice
+        advice = _WITHOUT_WAITING[self.cause] if self.lasting else (self.variant or self.cause).advice
         return advice.format(**dict(self.names))
 
     @property
     def actor(self) -> Actor:
-        return Actor.ADMINISTRATOR if self.lasting else self.cause.actor
+        return Actor.ADMINISTRATOR if self.lasting else (self.variant or self.cause).actor
 
     def lasts(self, lasting: bool) -> Finding:
         """Return the finding with advice that needs no waiting, if the pods in the way are ``lasting``."""
-        return replace(self, lasting=True) if lasting and self.cause in _WITHOUT_WAITING else self
+        waits = self.variant is None and self.cause in _WITHOUT_WAITING
+        return replace(self, lasting=True) if lasting and waits else self
 
     @property
     def sentence(self) -> str:

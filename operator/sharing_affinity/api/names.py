@@ -27,6 +27,11 @@ FENCE_EFFECT: Final = "NoSchedule"
 """The only effect of :data:`FENCE_KEY` that the operator ignores."""
 
 
+def assumed_rule(driver: str, pool: str) -> str:
+    """The name of the DeviceTaintRule that commands assume for a native pool. No real rule can have it."""
+    return f"{driver}/{pool}"
+
+
 def fence_rule(driver: str) -> str:
     """The name of the DeviceTaintRule that the operator creates for a driver."""
     return f"sharing-affinity-{driver}"

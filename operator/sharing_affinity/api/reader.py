@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 from sharing_affinity.api import quantity
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.quantity import Quantity
+from sharing_affinity.api.spelling import unknown_field
 
 T = TypeVar("T")
 Fields = Mapping[str, "Fields | None"]
@@ -199,9 +200,11 @@ class Reader:
 
     def unknown(self, *known: str) -> tuple[str, ...]:
         """The paths of non-empty fields that are not ``known``."""
-        return tuple(
-            [self.at(str(key)) for key, value in self.data.items() if key not in known and not _empty(value)]
-        )
+        keys = [str(key) for key, value in self.data.items() if key not in known and not _empty(value)]
+        if not keys:
+            return ()
+        absent = [name for name in known if name not in self.data]
+        return tuple([unknown_field(self.at(key), key, absent) for key in keys])
 
 
 def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None) -> Callable[[Reader], T]:

@@ -66,11 +66,11 @@ def run(args: argparse.Namespace) -> int:
     from dataclasses import asdict
 
     from sharing_affinity.api import names
-    from sharing_affinity.checks.lint import guards
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
+    from sharing_affinity.checks.lint.warnings import warnings
     from sharing_affinity.cli import _arguments
-    from sharing_affinity.manifests import driver_names, kinds
+    from sharing_affinity.manifests import kinds
     from sharing_affinity.manifests.documents import read, warn
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
@@ -87,7 +87,7 @@ def run(args: argparse.Namespace) -> int:
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version, native=native)
     if native:
         findings += native_findings(documents)
-    warn((*driver_names.misnamed(documents), *guards.suggestions(documents)))
+    warn(doubts := list(warnings(documents, findings)))
     if args.output == "json":
         content = {"findings": [asdict(finding) for finding in findings]}
         print(json.dumps(content, indent=2, ensure_ascii=False))
@@ -95,5 +95,6 @@ def run(args: argparse.Namespace) -> int:
     for finding in findings:
         print(finding)
     sys.stdout.flush()
-    print(f"{count} object(s) checked, {len(findings) or 'no'} problem(s) found", file=sys.stderr)
+    also = f", but {len(doubts)} warning(s)" if doubts and not findings else ""
+    print(f"{count} object(s) checked, {len(findings) or 'no'} problem(s) found{also}", file=sys.stderr)
     return FINDINGS if findings else GOOD

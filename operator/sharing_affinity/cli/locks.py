@@ -17,6 +17,7 @@ from sharing_affinity.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
     from sharing_affinity.engine.reports.reservations import Reserved
+    from sharing_affinity.inspection.simulation import Simulation
     from sharing_affinity.inspection.stuck_holders import StuckHolders
     from sharing_affinity.inspection.unstarted_holders import Unstarted
     from sharing_affinity.runtime.kube.client import Client
@@ -70,12 +71,14 @@ def run(args: argparse.Namespace) -> int:
 
         # The engine only reads the plans that pods have stored.
         options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
-        simulation = simulate.load_files(args, options)
+        simulation = simulate.load_files(args, options, places=False)
         engine = simulation.engine
         engine.settle()
         unstarted = unstarted_holders.among(simulation, engine.device_uses(engine.affinity_pools()))
         stuck = stuck_holders.find(engine, simulation.now, simulation.shift)
         show(engine.lock_table(), [], args, unstarted, engine.reservations(simulation.now), stuck)
+        if args.output not in ("json", "yaml"):
+            _show_unplaced(simulation)
         return GOOD
     from sharing_affinity.cli import _outage
 
@@ -204,6 +207,17 @@ def show(
     _show_unstarted(pools, wide)
     _show_stuck(pools, wide)
     sys.stdout.flush()
+
+
+def _show_unplaced(simulation: Simulation) -> None:
+    from sharing_affinity.cli._printing import formats
+
+    if count := sum(bool(pod.claims) and not simulation.settled_on(pod) for pod in simulation.pods.values()):
+        text = (
+            f"{count} pod(s) of the files have no devices yet, and `locks` places no pods. "
+            "`simulate` and `capacity` show the devices after these pods are placed."
+        )
+        print(formats.wrap(text))
 
 
 def _show_unstarted(pools: Iterable[Mapping[str, Any]], wide: bool) -> None:

@@ -92,16 +92,19 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
     _arguments.add_kubernetes_version(parser)
 
 
-def load_files(args: argparse.Namespace, options: Any) -> Any:
-    """The simulation of the files that the flags name."""
-    from sharing_affinity.inspection import offline
+def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -> Any:
+    """The simulation of the files that the flags name. ``places``: the command places their pods."""
+    from sharing_affinity.inspection import missing_objects, offline
+    from sharing_affinity.manifests.documents import warn
 
     given = {
         "recursive": args.recursive,
         "namespace": args.namespace or "",
         "version": args.kubernetes_version,
     }
-    return offline.load(args.filename, options, **given)
+    simulation = offline.load(args.filename, options, **given)
+    warn(missing_objects.warnings(simulation) if places else ())
+    return simulation
 
 
 def run(args: argparse.Namespace) -> int:
@@ -152,7 +155,7 @@ def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) 
 
 
 def _show(simulation: Simulation, args: argparse.Namespace) -> None:
-    from sharing_affinity.cli._printing import explanations, formats, plans, rankings
+    from sharing_affinity.cli._printing import formats, plans, pods, rankings
     from sharing_affinity.engine import Placed
 
     content = simulation.as_json()
@@ -163,19 +166,7 @@ def _show(simulation: Simulation, args: argparse.Namespace) -> None:
         from sharing_affinity.cli import _what_if
 
         content = _what_if.of_pending_pods(simulation, content)
-    formats.table(
-        "Pods",
-        ("POD", "NODE", "REASON", "MESSAGE"),
-        (
-            (
-                f"{p['namespace']}/{p['name']}",
-                p["node"] or "-",
-                explanations.event_reason(p) or "-",
-                p["message"],
-            )
-            for p in content["pods"]
-        ),
-    )
+    pods.show(simulation, content["pods"], wide=args.output == "wide")
     plans.show(content["pods"])
     plans.show_moves(simulation.moves)
     formats.table(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 
-from sharing_affinity.api.findings import Actor, Cause
+from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
@@ -39,6 +39,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
                 **_never_started(simulation, own),
                 **bounds.describe(simulation, name, own),
                 "waiting": _waiting(group for group in waiting if group.driver == name),
+                **_not_shareable(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
                 "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],
                 "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
@@ -59,6 +60,11 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
         own = [device for device in devices if device.id[0] == name]
         drivers.append({"driver": name, **_devices(own), **_never_started(simulation, own), **empty})
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
+
+
+def _not_shareable(groups: Iterable[Waiting]) -> JSON:
+    found = any(group.finding.variant is Variant.NOT_SHAREABLE for group in groups)
+    return {"notShareable": True} if found else {}
 
 
 def _won(devices: int, moves: int) -> JSON:

@@ -26,6 +26,7 @@ from sharing_affinity.inspection import (
     reported,
     reservations,
     stuck_holders,
+    unread_configs,
     unstarted_holders,
 )
 from sharing_affinity.inspection.reported import OUTAGE as OUTAGE
@@ -122,9 +123,10 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
     elif simulation.outage:
         content["finding"] = finding_fields(simulation.outage)
     if isinstance(decision, Unplaced):
-        content["requests"] = [
-            missing_keys.as_json(found) for found in offline.claim_keys(simulation.engine, key)
-        ]
+        requests = offline.claim_keys(simulation.engine, key)
+        content["requests"] = [missing_keys.as_json(found) for found in requests]
+        if not brief and (suspect := unread_configs.suspect(simulation, requests)):
+            content["extractor"] = finding_fields(suspect)
         fields = partial(finding_fields, lasting=decision.lasting)
         content["rest"] = [{**fields(reason), "nodes": count} for reason, count in decision.diagnosis.rest]
         content["nodes"] = [

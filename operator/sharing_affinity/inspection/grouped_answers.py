@@ -29,13 +29,18 @@ def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
     return sorted(found.values(), key=lambda group: (is_fine(group["answer"]), -len(group["pods"])))
 
 
-def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
-    """The answer without the names that each replica has for itself."""
-    text = json.dumps([brief.get(field) for field in _COMPARED])
+def without_own_names(simulation: Simulation, pod: Pod, text: str) -> str:
+    """Replace the names that each replica has for itself."""
     for entry in pod.claims:
         if entry.generated and (claim := simulation.claims.get((pod.meta.namespace, entry.claim))):
             for own in filter(None, (claim["metadata"].get("uid"), entry.claim)):
                 text = text.replace(own, f"<{entry.name}>")
+    return text
+
+
+def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
+    """A value that is equal for pods with the same answer."""
+    text = without_own_names(simulation, pod, json.dumps([brief.get(field) for field in _COMPARED]))
     # Suggestions are not in a brief answer, and depend on these fields.
     suggested = (pod.priority, pod.preempts, pod.group) if brief["node"] is None else None
     # Each pod of a DaemonSet waits for the holders of another node.

@@ -34,7 +34,9 @@ from sharing_affinity.manifests import (
     crd_schema,
     driver_bounds,
     driver_names,
+    first_mistakes,
     kinds,
+    typos,
     volumes,
     workloads,
 )
@@ -143,6 +145,9 @@ class _Loader:
         self._assume_native_feature()
         extract_all(self._engine)
         self._check_bounds()
+        for mistake in first_mistakes.find(inventory.objects.values()) if apply else ():
+            if not mistake.of_claims:  # otherwise the answer for the pod says it
+                inventory.notes.add(mistake.document, mistake.path, mistake.problem)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         simulation.has_node_groups = any(key[0] == names.NODE_GROUP_KIND for key in inventory.objects)
         simulation.warnings += driver_names.misnamed(inventory.objects.values())
@@ -239,7 +244,10 @@ class _Loader:
                 view = parse_class(raw) if kind == "DeviceClass" else parse_affinity_driver(raw)
                 unknown = view.unsupported
         by_schema = dict(crd_schema.unknown_fields(raw)) if document.origin else {}
-        for path, text in (dict.fromkeys(unknown, _UNKNOWN_FIELD) | by_schema).items():
+        found = {path: typos.describe(path) or _UNKNOWN_FIELD for path in unknown}
+        if kind in (TEMPLATE, "ResourceSlice", "DeviceTaintRule") and document.origin:
+            found |= typos.find(raw)
+        for path, text in (found | by_schema).items():
             self._inventory.notes.add(document, path, text)
 
     def _is_refused(self, pod: Document, spec: Reader) -> bool:

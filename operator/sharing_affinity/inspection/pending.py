@@ -10,7 +10,7 @@ from sharing_affinity.inspection.simulation import Simulation
 
 _NOT_SIMULATED: Final = (
     Cause.WITHOUT_CLAIMS, Cause.ALLOCATED, Cause.GATED, Cause.OTHER_SCHEDULER, Cause.ORDINARY_DEVICES,
-    Cause.ORDINARY_DEVICES_FREE, Cause.UNFENCED,
+    Cause.ORDINARY_DEVICES_FREE, Cause.UNFENCED, Cause.NATIVE_CLAIM,
 )  # fmt: skip
 """Why the operator leaves a pod alone that may still run. For other reasons, no scheduler finds a device."""
 

@@ -13,6 +13,7 @@ from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKe
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import preemption
 from sharing_affinity.manifests.documents import Document
+from sharing_affinity.manifests.first_mistakes import Config
 from sharing_affinity.manifests.inventory import EPOCH
 from sharing_affinity.manifests.workloads import Plan
 
@@ -114,6 +115,8 @@ class Simulation:
     """The kinds of which the caller may not read all objects."""
     conditions: dict[PodKey, dict[str, JSON]] = field(default_factory=dict)
     """The conditions of a cluster's pods that are False, by type."""
+    configs: dict[str, list[Config]] | None = None
+    """The different configs of claims and templates by driver, once an explanation has needed them."""
     shift: float = 0.0
     """The seconds by which the time of the input is ahead of ``now``."""
 

@@ -18,6 +18,7 @@ from kubernetes_cel import Environment, from_json, types
 from kubernetes_cel.libraries import ADMISSION
 from kubernetes_cel.patterns import compile_pattern
 from sharing_affinity.api import names
+from sharing_affinity.api.unread import without_version
 from sharing_affinity.command_errors import suggestion
 
 _KINDS: dict[str, tuple[type, ...]] = {
@@ -105,7 +106,10 @@ class SchemaChecker:
             yield path, f"must have at most {schema['maxLength']} characters, has {len(value)}"
         pattern = schema.get("pattern")
         if pattern is not None and compile_pattern(pattern).search(value) is None:
-            yield path, f"{value!r} does not match {pattern}"
+            if path.endswith(".apiGroup") and value.find("/") > 0:
+                yield path, f"{value!r} is no API group; {without_version(value)}"
+            else:
+                yield path, f"{value!r} does not match {pattern}"
 
     def _array(self, value: list[Any], schema: Mapping[str, Any], path: str) -> Iterator[Finding]:
         if len(value) < schema.get("minItems", 0):

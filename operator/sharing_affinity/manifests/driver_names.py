@@ -7,19 +7,21 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.manifests.documents import Document
 
+T = TypeVar("T")
 _SELECTED: Final = re.compile(r"""device\.driver\s*==\s*["']([^"']+)["']""")
-_CONFIGS: Final = {
+CONFIGS: Final = {
     "DeviceClass": "spec.config",
     "ResourceClaim": "spec.devices.config",
     "ResourceClaimTemplate": "spec.spec.devices.config",
 }
+"""By kind, the path of the configs."""
 
 
 def misnamed(documents: Collection[Document]) -> Iterator[str]:
@@ -38,17 +40,21 @@ def misnamed(documents: Collection[Document]) -> Iterator[str]:
 
 
 def _requested(documents: Collection[Document]) -> Iterator[str]:
-    for raw in (one.raw for one in documents if one.raw["kind"] in _CONFIGS):
-        yield from _texts(raw, f"{_CONFIGS[raw['kind']]}.opaque.driver")
+    for raw in (one.raw for one in documents if one.raw["kind"] in CONFIGS):
+        yield from _texts(raw, f"{CONFIGS[raw['kind']]}.opaque.driver")
         for expression in _texts(raw, "spec.selectors.cel.expression"):
             yield from _SELECTED.findall(expression)
 
 
 def _texts(value: Any, path: str) -> Iterator[str]:
-    """Yield the strings at a path, through all lists on the way."""
+    return values_at(value, path, str)
+
+
+def values_at(value: Any, path: str, kind: type[T]) -> Iterator[T]:
+    """Yield the values of one type at a path, through all lists on the way."""
     field, _, rest = path.partition(".")
     for item in value if isinstance(value, list) else [value]:
         if field and isinstance(item, dict):
-            yield from _texts(item.get(field), rest)
-        elif not field and isinstance(item, str):
+            yield from values_at(item.get(field), rest, kind)
+        elif not field and isinstance(item, kind):
             yield item

@@ -19,11 +19,12 @@ def has_native_field(raw: Mapping[str, Any]) -> bool:
 
 
 def assumed_fence(driver: str, pool: str) -> dict[str, Any]:
-    """Make a DeviceTaintRule for one pool. No real rule can have its name."""
+    """Make a DeviceTaintRule for one pool."""
+    name = names.assumed_rule(driver, pool)
     return {
         "apiVersion": names.RESOURCE_API_VERSION,
         "kind": "DeviceTaintRule",
-        "metadata": {"name": f"{driver}/{pool}", "uid": f"{driver}/{pool}"},
+        "metadata": {"name": name, "uid": name},
         "spec": {
             "deviceSelector": {"driver": driver, "pool": pool},
             "taint": {"key": names.FENCE_KEY, "effect": names.FENCE_EFFECT},

@@ -1,6 +1,7 @@
 """The expression that a refusal for cost advises is admitted, and gives the values of the refused one."""
 
 import pytest
+import yaml
 from harness import objects as o
 from harness.worlds import World
 
@@ -44,7 +45,7 @@ def values(expression):
     ],
 )
 def test_the_advised_expression_is_admitted_and_equivalent(refused):
-    advised = cost_advice("parameters.subnet", refused).partition("so write: ")[2]
+    advised = yaml.safe_load(cost_advice("parameters.subnet", refused).partition("so write: ")[2])
 
     assert estimate(advised) <= names.POOL_COST_BUDGET < estimate(refused)
     assert values(advised) == values(refused)
@@ -62,7 +63,7 @@ def test_the_advised_expression_is_admitted_and_equivalent(refused):
     ids=["optMap", "nested", "long"],
 )
 def test_other_optional_fields_get_an_example_that_is_admitted(refused):
-    example = cost_advice(refused).partition(" as in ")[2]
+    example = yaml.safe_load(cost_advice(refused).partition(" as in ")[2])
 
     assert estimate(example) <= names.POOL_COST_BUDGET < estimate(refused)
 
@@ -101,4 +102,4 @@ def test_lint_accepts_what_it_advises(cli):
         return cli.answer("lint", "-f", cli.file(driver), code=code)["findings"]
 
     (finding,) = lint("string(parameters.?link.?vlan.orValue(1))", 1)
-    assert lint(finding["message"].partition("so write: ")[2], 0) == []
+    assert lint(yaml.safe_load(finding["message"].partition("so write: ")[2]), 0) == []

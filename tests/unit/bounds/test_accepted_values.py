@@ -15,7 +15,7 @@ def test_another_value_locks_nothing_until_it_is_accepted(adopted):
     answer = w.answers["typo"]
     assert (answer.reason, answer.claim) == ("SharingAffinityClaimError", "typo")
     assert "key subnet is not accepted" in answer.message
-    assert answer.message.endswith('"uhf", "vhf"')
+    assert answer.message.endswith('"uhf", "vhf"; did you mean "uhf"?')
     assert "uhff" not in answer.message
     assert (w.evicted, w.closed()) == ([], {})
     w.show(bounded(None, ["uhf", "uhff"], extractors))

@@ -141,7 +141,7 @@ def test_a_claim_that_tolerates_everything():
 def test_an_expression_that_fails_on_a_claim():
     strict = o.affinity_driver([{"name": "subnet", "expression": "parameters.subnetID"}])
     (found,) = wrong(o.claim("c", configs=[o.config(o.nic())]), files=(strict,))
-    assert "parameters.?FIELD.orValue" in found
+    assert "write field: NAME" in found
 
 
 def test_of_three_settings_on_two_devices_the_youngest_would_wait():

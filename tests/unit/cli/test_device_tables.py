@@ -42,6 +42,7 @@ def test_a_device_of_an_incomplete_pool_is_not_called_withdrawn(cli):
 def test_simulate_says_in_words_that_a_pod_is_left_to_kube_scheduler(cli):
     nics = o.device_slice([o.device("eth1", fence=False)])
     file = cli.file(o.node(), o.device_class(), nics, o.claim("c", "A"), o.pod("p", ["c"]))
-    assert cli.answer("simulate", "-f", file)["pods"][0]["reason"] == "NotOurs"
+    (pod,) = cli.answer("simulate", "-f", file, warning="the files have no SharingAffinityDriver.")["pods"]
+    assert pod["reason"] == "NotOurs"
     (row,) = (row for row in rows(cli, "simulate", "-f", file) if row[0] == "default/p")
     assert row[1:5] == ["-", "-", "kube-scheduler", "allocates"]

@@ -60,7 +60,10 @@ def test_every_pending_pod_gets_an_answer(
     cli: Cli, change: Callable[[list[Json]], list[Json]], cause: str, actor: str, names: str
 ) -> None:
     objects = [raw for raw in yaml.safe_load_all(EXAMPLE.read_text()) if raw]
-    content = cli.answer("explain", "pod", "x-1", "-f", cli.file(*change(objects)), code=1)
+    changed = change(objects)
+    lacking = {"ResourceSlice", "DeviceClass"} - {raw["kind"] for raw in changed}
+    warning = f"the files have no {min(lacking)}" if lacking else ""
+    content = cli.answer("explain", "pod", "x-1", "-f", cli.file(*changed), code=1, warning=warning)
 
     assert (content["node"], content["finding"]["cause"], content["finding"]["actor"]) == (None, cause, actor)
     assert names in content["finding"]["reason"]

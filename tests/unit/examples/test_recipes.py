@@ -104,7 +104,8 @@ def share(cli, recipe, *claims, shareable=True):
             resource("ResourceClaim", name, devices={"requests": requests, "config": entries(configs)}),
             o.pod(name, [name]),
         ]
-    first, second = cli.answer("simulate", "-f", cli.file(*objects))["pods"]
+    file = cli.file(*objects)
+    first, second = cli.answer("simulate", "-f", file, warning="" if shareable else "is shareable")["pods"]
     assert first["node"], first["message"]
     return bool(second["node"])
 

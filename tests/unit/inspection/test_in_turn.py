@@ -36,7 +36,8 @@ def test_workloads_that_do_not_spread_get_no_warning(cli):
 def test_a_second_run_needs_several_workloads_and_a_placed_pod(cli, devices, count, runs):
     plain = workload("Deployment", "plain", "", {"resourceClaims": []})
     with mock.patch.object(offline, "play", wraps=offline.play) as play:
-        cli.answer("simulate", "-f", cli.file(*services(devices, count), plain))
+        warning = "" if devices else "the files have no Nodes"
+        cli.answer("simulate", "-f", cli.file(*services(devices, count), plain), warning=warning)
     assert play.call_count == runs
 
 

@@ -67,7 +67,10 @@ def test_output_repeats_byte_for_byte_in_every_form(cli: Cli, example: Path) -> 
         first = cli.run("simulate", "-o", form, "-f", str(example))
         assert first == cli.run("simulate", "-o", form, "-f", str(example))
         assert first[0] == 0
-        assert first[2] == "" or example.stem == "native-field"
+        if "kind: Node\n" in example.read_text():
+            assert first[2] == "" or example.stem == "native-field"
+        else:
+            assert all(line.startswith("warning: the files have no Nodes") for line in first[2].splitlines())
 
 
 @pytest.mark.parametrize("command", ["simulate", "locks"])
@@ -112,7 +115,7 @@ def test_template_claims_are_created_like_those_of_the_controller(cli: Cli) -> N
 
 def test_every_pod_that_is_not_placed_has_its_own_reason(cli: Cli) -> None:
     objects = [raw for name in ("a", "b") for raw in (o.claim(name, "A"), o.pod(name))]
-    pods = simulate(cli, cli.file(*objects))["pods"]
+    pods = cli.answer("simulate", "-f", cli.file(*objects), warning="the files have no Nodes")["pods"]
 
     assert [f"claim {pod['name']}: DeviceClass" in pod["message"] for pod in pods] == [True, True]
 

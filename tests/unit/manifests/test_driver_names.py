@@ -17,7 +17,8 @@ def resource(kind, **spec):
 
 DRIVER = "nic.example.com"
 POOL = {"name": "all", "generation": 1, "resourceSliceCount": 1}
-SLICE = resource("ResourceSlice", driver=DRIVER, allNodes=True, pool=POOL, devices=[{"name": "eth1"}])
+NIC = {"name": "eth1", "allowMultipleAllocations": True}
+SLICE = resource("ResourceSlice", driver=DRIVER, allNodes=True, pool=POOL, devices=[NIC])
 CLASS = resource("DeviceClass", selectors=[{"cel": {"expression": f"device.driver == '{DRIVER}'"}}])
 CONFIG = {"opaque": {"driver": DRIVER, "parameters": {}}}
 TEMPLATE = resource("ResourceClaimTemplate", spec={"devices": {"config": [CONFIG]}})

@@ -82,7 +82,7 @@ def said(cli, *raws, command=("simulate", "-f")):
             "spec.spec.devices.configs: unknown field",
         ),
         (o.affinity_driver([], precedence="Last"), "precedence: Last", "spec.precedence: unknown field"),
-        (o.affinity_driver([COSTLY]), "sharingAffinity:", "write: string(parameters.?vlan.hasValue() ? "),
+        (o.affinity_driver([COSTLY]), "sharingAffinity:", "write: 'string(parameters.?vlan.hasValue() ? "),
         (
             o.metadata_slice([{"name": "k", "expression": "("}], pool="b"),
             "sharingAffinity:",
@@ -193,7 +193,7 @@ def test_lint_names_an_old_version(cli):
 
 def test_eval_warns_of_a_cost_that_admission_refuses(cli):
     _, _, err = cli.run("eval", "-e", COSTLY["expression"], "--object", cli.file({"vlan": 7}))
-    assert err.endswith("write: string(parameters.?vlan.hasValue() ? parameters.vlan : 0)\n")
+    assert err.endswith("write: 'string(parameters.?vlan.hasValue() ? parameters.vlan : 0)'\n")
 
 
 def node_with(kubelet):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+import yaml
 
 from kubernetes_cel import Environment
 from sharing_affinity.api import MetadataSlice, parse_metadata_slice
@@ -78,7 +79,7 @@ def test_an_unbounded_estimate_is_reported_once() -> None:
 
 def test_an_optional_number_is_refused_with_a_form_that_is_admitted() -> None:
     (found,) = said(raw("a", {"vlan": "string(object.?vlan.orValue(0))"}))
-    advised = found.partition("so write: ")[2]
+    advised = yaml.safe_load(found.partition("so write: ")[2])
     assert advised == "string(object.?vlan.hasValue() ? object.vlan : 0)"
     assert said(raw("a", {"vlan": advised})) == []
 

@@ -143,6 +143,7 @@ def _together(document: Document, found: AffinityDriver, environment: Environmen
 def _extractors(
     document: Document, found: MetadataSlice | ResourceSlice | AffinityDriver, environment: Environment
 ) -> Iterator[LintFinding]:
+    declared = isinstance(found, AffinityDriver)
     for i, extractor in enumerate(found.extractors):
         path = f"spec.sharingAffinity[{i}].expression"
         try:
@@ -156,7 +157,7 @@ def _extractors(
                 path,
                 "cost",
                 f"{extractor.name}: {estimated_cost(program.estimate.max)}, over the pool's budget of "
-                f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}",
+                f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression, declared=declared)}",
             )
 
 
@@ -195,6 +196,7 @@ def _pools(
             )
             if judged.state not in (pools.PoolState.JOINED, pools.PoolState.STOCK):
                 message = f"pool {driver}/{pool}: {judged.state}: {judged.message}"
+                message += f"; {judged.remedy}" if judged.remedy else ""
                 if judged.state is pools.PoolState.MANAGED_BY_SCHEDULER:
                     message += f"; add --target native, or move the extractors to a {names.DRIVER_KIND}"
                 yield finding(first, "", "pool", message)

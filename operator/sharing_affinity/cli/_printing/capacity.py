@@ -131,6 +131,12 @@ def _show_waiting(driver: JSON) -> None:
     rows = [(str(w["pods"]), w["category"], _pod(w["example"]), w["reason"]) for w in driver["waiting"]]
     if rows:
         formats.table("", ("WAITING", "CATEGORY", "EXAMPLE", "CAUSE"), rows)
+    if "notShareable" in driver:
+        text = (
+            "No device of this driver is shareable, so each claim takes a whole one. Before you add nodes, "
+            "check whether the driver can publish its devices with allowMultipleAllocations: true."
+        )
+        print(formats.wrap(text))
     if nodes := driver["scaleUp"]["nodes"]:
         print(f"{nodes} more node(s) would serve {driver['scaleUp']['pods']} pod(s).\n")
     elif not rows:

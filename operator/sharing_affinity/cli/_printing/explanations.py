@@ -56,7 +56,7 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         return
     nodes, rest = content["nodes"], content["rest"]
     message = finding["reason"] if finding else content["message"]
-    if finding and "reported" in content:
+    if finding and ("reported" in content or finding["cause"] == Cause.NOT_ACCEPTED.name):
         message = _text(finding)
     elif nodes or rest:
         message = f"0 of {len(nodes) + sum(entry['nodes'] for entry in rest)} nodes fit"
@@ -101,8 +101,9 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         advice = {_with_reason(content["outlook"]): None} | advice
     if any(one["for"]["kind"] != "Pod" for one in content.get("reservations", ())):
         advice = {("nobody", "what is reserved for a workload goes to that workload first"): None} | advice
-    if _HOLDERS in content:
-        advice = {_with_reason(content[_HOLDERS]): None} | advice
+    for field in ("extractor", _HOLDERS):
+        if field in content:
+            advice = {_with_reason(content[field]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
     if _CORDON in content:
         advice.pop((Actor.ADMINISTRATOR.value, Cause.DEVICE_TAINT.advice), None)

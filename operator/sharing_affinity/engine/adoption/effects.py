@@ -65,7 +65,7 @@ _REMEDIES: Final = {
         "set configPrecedence: Last if the driver takes the last config, or keep one value"
     ),
     Cause.FAILED_EXTRACTOR: (
-        'let the expression return "" if a field is absent: parameters.?FIELD.orValue("")'
+        'write field: NAME in place of the expression, or let the expression return "" if a field is absent'
     ),
     Cause.NOT_ACCEPTED: "add the value to spec.acceptedValues, or have its owner change it",
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",

@@ -118,11 +118,20 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     unplanned = closing and pod.key not in plans.by_pod
     if unplanned and (spread := _spread_out(state, planner, repacker)):
         return spread
-    if not closing or mode != LockPreemption.OFF:
+    if not closing or mode != LockPreemption.OFF or _is_one_exclusive(state, closing.devices):
         return None
     return Cause.COULD_CLOSE(device=_first(closing)).lasts(
         stay_held(state, pod, closing.devices, planner.locks)
     )
+
+
+def _is_one_exclusive(state: ClusterState, devices: Collection[DeviceId]) -> bool:
+    """No new pod can join the holder of an exclusive device. Closing helps only to gather several."""
+    if len(devices) != 1:
+        return False
+    ((driver, pool, name),) = devices
+    entries = (entry.device for entry in state.pools[driver, pool].devices if entry.name == name)
+    return any(not device.allow_multiple and not device.counters for device in entries)
 
 
 def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanner:

@@ -17,8 +17,9 @@ from sharing_affinity.allocator import capacity
 from sharing_affinity.api import Device, Quantity, config_fields
 from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Finding
-from sharing_affinity.api.keys import some
+from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.api.slices import Capacity
+from sharing_affinity.api.unread import unread
 from sharing_affinity.engine.placement.headroom import limit_on
 from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -134,6 +135,11 @@ def _lack(keys: RequestKeys) -> _Lack | None:
     hint = f": {' '.join(dict.fromkeys(hints))}" if hints else ""
     if configs and not any(extractor.reads(config) for extractor in keys.extractors for config in configs):
         hint = f": its config has another {config_fields.mismatch(extractors[0], configs[-1])}"
+        if other := unread(extractors[0], keys.extractors, configs):
+            hint += (
+                f', "{shorten(other.found)}"; if that is right, an administrator has to correct the '
+                f"extractor of key {extractors[0].name}"
+            )
     elif not in_scope and keys.configs:
         hint = ": its configs are for other drivers or requests"
     return _Lack(f"{fields} for driver {keys.driver}{hint}", bool(hints))

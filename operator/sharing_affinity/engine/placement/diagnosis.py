@@ -9,7 +9,7 @@ from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
 from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Node
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import NAMESPACE_KEY, render
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
@@ -85,8 +85,8 @@ def _unusable_pool(state: ClusterState, node: Node, leaves: Iterable[Leaf]) -> F
             continue
         if pool.state is PoolState.GATE_OFF:
             return Cause.GATE_OFF(driver=pool.driver, pool=pool.name)
-        remedy = REMEDIES.get(pool.state, "correct the pool")
-        return Cause.NO_POOL(
+        remedy = pool.remedy or REMEDIES.get(pool.state, "correct the pool")
+        return (Variant.WRONG_DRIVER if pool.wrong_driver else Cause.NO_POOL)(
             driver=pool.driver, pool=pool.name, state=pool.state.value, problem=pool.message, remedy=remedy
         )
     return None
@@ -105,6 +105,8 @@ def _reason(
     if candidate.error:
         return Cause.CANNOT_JUDGE(problem=candidate.error)
     if not admin and (occupancy.dedicated or (occupancy.shared and not device.allow_multiple)):
+        if state.pool_cache.shares_in_vain(candidate.pool):
+            return Variant.NOT_SHAREABLE(driver=candidate.pool.driver)
         return Cause.IN_USE()
     try:
         demand = capacity.of_request(leaf.spec, device, candidate.pool.driver, problem.version)

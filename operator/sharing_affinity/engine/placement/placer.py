@@ -76,7 +76,7 @@ def _author_error(pool: Pool, claim: Claim, error: SliceError | ClaimError) -> U
     if error.kind in ("runtime", "cost"):
         finding = Cause.FAILED_EXTRACTOR(**names, claim=name, kind=error.kind, values=error.problem)
     else:
-        finding = Cause.INVALID_EXTRACTOR(**names)
+        finding = Cause.INVALID_EXTRACTOR(**names, values=error.problem.partition("\n")[0])
     return Unplaced(Reason.SLICE_ERROR, finding)
 
 

@@ -10,15 +10,17 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec
+from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec, names
 from sharing_affinity.api.classes import DeviceConfig
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.api.lenient import lenient_claim
+from sharing_affinity.api.spelling import meant
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.lasting import are_held_for_good
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
+from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches, NotReady, Signature, signature
 from sharing_affinity.engine.types import NotServed, PodKey, PoolId, Reason, Unplaced
@@ -128,6 +130,8 @@ class ClaimReader:
         state.device_index.require(self.signatures(open_claims), pod.meta.namespace)
         pod_claims = PodClaims(pod, allocated=tuple(c for c in claims if state.allocation_of(c) is not None))
         problem = self._sort_claims(pod_claims, open_claims)
+        if isinstance(problem, NotServed):
+            return problem
         if problem is not None or pod_claims.ours:
             unserved = self._unserved(pod_claims) or (None if pod.node_name else self._extended_problem(pod))
             if unserved is not None:
@@ -194,8 +198,15 @@ class ClaimReader:
             if pool_id in matches.affinity
             or (pool_id[0] in state.pool_cache.drivers and not state.pools[pool_id].extractors)
         )
-        first = min(found, default=None)
-        return Cause.UNFENCED(driver=first[0], pool=first[1]) if first else None
+        if (first := min(found, default=None)) is None:
+            return None
+        driver, pool = first
+        if (declared := state.pool_cache.drivers.get(driver)) and not state.pools[first].extractors:
+            acceptance = accept(state, declared.required, declared=True)
+            if not acceptance.accepted:
+                problem = acceptance.message.partition("\n")[0]  # further lines draw the expression
+                return Variant.REFUSED_DRIVER(driver=driver, pool=pool, problem=problem)
+        return Cause.UNFENCED(driver=driver, pool=pool)
 
     def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request that no device matches. Its driver may not have published any yet."""
@@ -268,9 +279,9 @@ class ClaimReader:
                 return Cause.POD_GROUP(group=pod.group)
             if group.unsupported:
                 return Cause.UNSUPPORTED_POD(field=f"{group.unsupported} of PodGroup {pod.group}")
-        return Cause.UNSUPPORTED_POD(field=pod.unsupported[0]) if pod.unsupported else None
+        return _unsupported(Variant.MISSPELT_POD, pod.unsupported[0]) if pod.unsupported else None
 
-    def _sort_claims(self, pod_claims: PodClaims, claims: Sequence[Claim]) -> Unplaced | None:
+    def _sort_claims(self, pod_claims: PodClaims, claims: Sequence[Claim]) -> Unplaced | NotServed | None:
         """Sort the claims into those for affinity pools and others. Returns a problem with one of the
         former."""
         ours: list[Claim] = []
@@ -286,11 +297,12 @@ class ClaimReader:
                 continue
             name = claim.meta.name
             if claim.unsupported:
-                finding = Cause.UNSUPPORTED_CLAIM(claim=name, field=claim.unsupported[0])
+                finding = _unsupported(Variant.MISSPELT_CLAIM, claim.unsupported[0], claim=name)
                 return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
             if newer is not None:
-                names = {"device_class": newer.meta.name, "field": newer.unsupported[0]}
-                return Unplaced(Reason.UNSUPPORTED, Cause.UNSUPPORTED_CLASS(claim=name, **names))
+                named = {"claim": name, "device_class": newer.meta.name}
+                finding = _unsupported(Variant.MISSPELT_CLASS, newer.unsupported[0], **named)
+                return Unplaced(Reason.UNSUPPORTED, finding)
             unknown = _unknown_class(alternatives)
             if unknown:
                 finding = Cause.MISSING_CLASS(claim=name, device_class=unknown)
@@ -300,7 +312,16 @@ class ClaimReader:
                     # Ordinary pools can serve the whole claim, so kube-scheduler allocates it.
                     others.append(claim)
                     continue
+                native = self._native(claim, alternatives, fenced)
+                if native == fenced:
+                    finding = Cause.NATIVE_CLAIM(claim=name, native=native[0], ordinary=stock[0])
+                    return NotServed(Reason.NOT_OURS, finding)
+                fenced = [request for request in fenced if request not in native]
                 return Unplaced(Reason.MIXED_CLAIM, _mixed(claim, alternatives, fenced, stock), claim=name)
+            if fenced[1:] and (native := self._native(claim, alternatives, fenced)) and native != fenced:
+                managed = next(request for request in fenced if request not in native)
+                finding = Variant.HALF_NATIVE(claim=name, managed=managed, ordinary=native[0])
+                return Unplaced(Reason.MIXED_CLAIM, finding, claim=name)
             if claim.unknown_strategy is not None:
                 finding = Cause.UNKNOWN_STRATEGY(claim=name, strategy=claim.unknown_strategy)
                 return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
@@ -311,6 +332,16 @@ class ClaimReader:
         pod_claims.ours, pod_claims.others = tuple(ours), tuple(others)
         pod_claims.alternatives = tuple(wanted)
         return None
+
+    def _native(self, claim: Claim, alternatives: Alternatives, fenced: Sequence[str]) -> list[str]:
+        """The ``fenced`` requests whose pools have only a fence that a command has assumed."""
+        rules = self._state.pool_cache.rules
+        return [
+            request.name
+            for request, ways in zip(claim.requests, alternatives, strict=True)
+            if request.name in fenced
+            and all(names.assumed_rule(*i) in rules for way in ways for m in way.matches for i in m.affinity)
+        ]
 
     def _wishes(self, index: int, claim: Claim) -> Alternatives:
         return tuple(
@@ -482,6 +513,13 @@ def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: l
                 claim=claim.meta.name, managed=managed[0], ordinary=ordinary[0], driver=driver
             )
     return Cause.MIXED_CLAIM(claim=claim.meta.name, managed=fenced[0], ordinary=stock[0])
+
+
+def _unsupported(typo: Variant, field: str, **named: str) -> Finding:
+    """Describe an unknown field as a ``typo`` if it looks like one."""
+    if name := meant(field):
+        return typo(**named, field=field, meant=name)
+    return typo.cause(**named, field=field)
 
 
 def _is_in_stock(alternatives: Alternatives) -> bool:

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import replace
-from typing import NamedTuple
 
-from sharing_affinity.api import Extractor, Quantity, names, quantity
+from sharing_affinity.api import Quantity, names, quantity
 from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.keys import without_namespace
-from sharing_affinity.api.reasons import GONE, OBSOLETE, SliceReason
+from sharing_affinity.api.reasons import GONE, OBSOLETE
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
+from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.withdrawals import unpublished
 from sharing_affinity.engine.types import (
@@ -67,7 +66,7 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
         message = "no slice of it is there, and its holders keep their devices; it comes back with its driver"
         return PoolLocks(*pool_id, 0, "", False, GONE, message, (), rows)
     usable, reason, message = pool.usable, pool.state.value, describe(pool)
-    if usable and not (extractors := _accept(state, pool.extractors)).accepted:
+    if usable and not (extractors := accept(state, pool.extractors)).accepted:
         usable, reason, message = False, extractors.reason.value, extractors.message
     return PoolLocks(
         *pool_id,
@@ -151,36 +150,9 @@ def slices_of(state: ClusterState, extractors: Collection[ExtractorSet]) -> froz
     )
 
 
-class _Acceptance(NamedTuple):
-    """Whether extractors can be used: the condition Accepted, the estimated cost, and the key that does not
-    compile."""
-
-    accepted: bool
-    reason: SliceReason
-    message: str
-    cost: int | None
-    broken: str = ""
-
-
-def _accept(state: ClusterState, extractors: Collection[Extractor]) -> _Acceptance:
-    total = 0
-    for extractor in extractors:
-        cost = state.pool_cache.estimate(extractor.expression)
-        if cost is None:
-            problem = state.extractions.evaluator.problem(extractor.expression)
-            message = f"the expression of key {extractor.name} does not compile: {problem}"
-            return _Acceptance(False, SliceReason.DOES_NOT_COMPILE, message, None, extractor.name)
-        total += cost
-    if total > names.POOL_COST_BUDGET:
-        message = f"for its expressions, {estimated_cost(total)}, over the budget of {names.POOL_COST_BUDGET}"
-        advice = cost_advice(*(extractor.expression for extractor in extractors))
-        return _Acceptance(False, SliceReason.TOO_EXPENSIVE, f"{message}; {advice}", total)
-    return _Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
-
-
 def accepts(state: ClusterState, pool: Pool) -> bool:
     """Whether the extractors of a pool compile within their cost."""
-    return _accept(state, pool.extractors).accepted
+    return accept(state, pool.extractors).accepted
 
 
 def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]:
@@ -190,7 +162,7 @@ def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]
 
 def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDevice]) -> DriverStatus:
     declared = state.pool_cache.drivers[name]
-    accepted = _accept(state, declared.required)
+    accepted = accept(state, declared.required, declared=True)
     pools = state.pool_cache.published_by(name)
     devices = sum(len(pool.listed) for pool in pools)
     # All of them have the same extractors.
@@ -242,7 +214,7 @@ def slice_status(state: ClusterState, name: str) -> SliceStatus | None:
     meta = state.pool_cache.metadata.get(name)
     if meta is None:
         return None
-    accepted, reason, message, known, broken = _accept(state, meta.extractors)
+    accepted, reason, message, known, broken = accept(state, meta.extractors)
     failures: tuple[Failure, ...] | None = ((broken, "does not compile"),) if broken else None
     pool = state.pools[(meta.driver, meta.pool)]
     if meta.generation < pool.generation:

@@ -10,6 +10,7 @@ The cache also knows the pools of each node, and since when each device has been
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 
@@ -68,6 +69,8 @@ class PoolCache:
         self._fenced_since: dict[DeviceId, float] = {}
         self._last_fenced = 0.0
         self._fenced_in: dict[PoolId, frozenset[str]] = {}
+        self._shareable: Counter[str] = Counter()
+        """By driver, the number of pools with a shareable device."""
 
     def put_slice(self, member: ResourceSlice) -> tuple[PoolId, ...]:
         left = self.drop_slice(member.meta.name)
@@ -116,6 +119,14 @@ class PoolCache:
     def published_by(self, driver: str) -> tuple[Pool, ...]:
         """The pools of a driver, as far as they have been validated."""
         return tuple(self.pools[pool_id] for pool_id in self.pools_of(driver) if pool_id in self.pools)
+
+    def shares_in_vain(self, pool: Pool) -> bool:
+        """Whether the keys of a pool have no use, because no device of its driver is shareable.
+
+        With ``keepsSetting``, they choose among exclusive devices too.
+        """
+        has_keys = pool.affinity and bool(pool.extractors)
+        return has_keys and not pool.keeps_setting and pool.driver not in self._shareable
 
     def metadata_of(self, pool_id: PoolId) -> Iterable[MetadataSlice]:
         """The SharingAffinitySlices of an existing pool."""
@@ -176,6 +187,8 @@ class PoolCache:
         before = self.pools.get(pool_id)
         members = self._members.get(pool_id)
         self._forget_places(before)
+        if before is not None and before.shareable:
+            self._shareable -= Counter([before.driver])
         self._note_fences(pool_id, members[0].values() if members else (), now)
         if members is None:
             self.pools.pop(pool_id, None)
@@ -199,6 +212,8 @@ class PoolCache:
         pool = replace(pool, extractors=self._sets.setdefault(pool.extractors, pool.extractors))
         self.pools[pool_id] = pool
         self._remember_places(pool)
+        if pool.shareable:
+            self._shareable[pool.driver] += 1
         return Refreshed(pool_id, before, pool, frozenset(members[1]))
 
     def _remember_places(self, pool: Pool) -> None:

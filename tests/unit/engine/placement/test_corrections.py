@@ -42,7 +42,15 @@ def test_a_missing_value_names_driver_kind_and_field(configs):
 
 
 @pytest.mark.parametrize(
-    ("wrong", "says"), [({"kind": "NicConfig"}, "kind"), ({"apiVersion": "v1"}, "API group in apiVersion")]
+    ("wrong", "says"),
+    [
+        (
+            {"kind": "NicConfig"},
+            'kind, "NicConfig"; if that is right, an administrator has to correct the extractor of key '
+            "subnet",
+        ),
+        ({"apiVersion": "v1"}, "API group in apiVersion"),
+    ],
 )
 def test_a_config_that_no_extractor_reads_is_pointed_out(wrong, says):
     w = reading(GUARDED)

@@ -1,0 +1,27 @@
+"""The warnings of ``lint``: likely mistakes in objects that may be valid. They leave the exit code alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from sharing_affinity.checks.lint import guards
+from sharing_affinity.checks.lint.slices import LintFinding
+from sharing_affinity.manifests import driver_names, first_mistakes, typos
+from sharing_affinity.manifests.documents import Document
+from sharing_affinity.manifests.notes import Notes
+
+
+def warnings(documents: Sequence[Document], findings: Sequence[LintFinding]) -> Iterator[str]:
+    """Yield the warnings, without those that repeat one of the ``findings``."""
+    yield from driver_names.misnamed(documents)
+    notes, reported = Notes(), {(finding.where, finding.path) for finding in findings}
+    for document in documents:
+        found = list(typos.find(document.raw))
+        if not any(f"unknown field {path};" in finding.message for path, _ in found for finding in findings):
+            for path, problem in found:
+                notes.add(document, path, problem)
+    for mistake in first_mistakes.find(documents):
+        if (mistake.document.locate(mistake.path), mistake.path) not in reported:
+            notes.add(mistake.document, mistake.path, mistake.problem)
+    yield from notes.lines()
+    yield from guards.suggestions(documents)

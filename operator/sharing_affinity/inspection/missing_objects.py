@@ -1,0 +1,25 @@
+"""Says which kinds of objects the files lack. Beside a workload, a simulation needs the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from sharing_affinity.api import names
+from sharing_affinity.inspection.simulation import Simulation
+from sharing_affinity.manifests.request_keys import has_extractors
+
+
+def warnings(simulation: Simulation) -> Iterator[str]:
+    """Yield one line if the files describe too little of a cluster for their pending pods."""
+    present = {document.raw["kind"] for document in simulation.documents}
+    missing = [f"{kind}s" for kind in ("Node", "ResourceSlice") if kind not in present]
+    missing += ["DeviceClasses"] if "DeviceClass" not in present else []
+    if not any(has_extractors(document.raw) for document in simulation.documents):
+        missing.append(names.DRIVER_KIND)
+    # Without a DeviceClass, an extended resource does not become a claim.
+    has_pools = bool(simulation.engine.affinity_pools())
+    if missing and any(pod.claims or not has_pools for pod in simulation.pods.values()):
+        yield (
+            f"the files have no {', no '.join(missing)}. Add these objects, as in examples/cluster.yaml, "
+            "or use those of your cluster with `simulate --cluster`"
+        )

@@ -1,0 +1,32 @@
+"""Suspects the extractor if a request lacks a key that no other claim has either."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.unread import unread
+from sharing_affinity.extraction import RequestKeys, Unsatisfied, in_scope_configs
+from sharing_affinity.inspection.simulation import Simulation
+from sharing_affinity.manifests.first_mistakes import configs_of
+
+
+def suspect(simulation: Simulation, requests: Iterable[RequestKeys]) -> Finding | None:
+    """Find an extractor of a SharingAffinityDriver whose kind, API group or field no claim has."""
+    for request in requests:
+        if not isinstance(request.extraction, Unsatisfied):
+            continue
+        if not any(pool.declared for pool in simulation.engine.driver_pools(request.driver)):
+            continue  # a driver knows its own configs
+        in_scope = in_scope_configs(request.configs, request.driver, request.request)
+        own = [found for config in in_scope if isinstance(found := config.parameters, dict)]
+        for extractor in (one for one in request.extractors if one.name in request.extraction.missing):
+            if (found := unread(extractor, request.extractors, own)) is None:
+                continue
+            if simulation.configs is None:
+                simulation.configs = configs_of([*simulation.claims.values(), *simulation.templates.values()])
+            every = [*own, *(config.parameters for config in simulation.configs.get(request.driver, ()))]
+            if unread(extractor, request.extractors, every) == found:
+                names = {"noun": found.noun, "wanted": found.wanted, "remedy": found.remedy}
+                return Cause.UNREAD_CONFIGS(**names, key=extractor.name, driver=request.driver)
+    return None
