@@ -20,6 +20,7 @@ from prometheus_client.metrics import MetricWrapperBase
 from affinity_driver import cli as driver_cli
 from affinity_driver.metrics import Metrics as DriverMetrics
 from sharing_affinity.cli import make_parser
+from sharing_affinity.cli._help import GROUPS
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.webhook.metrics import Metrics as WebhookMetrics
 
@@ -78,30 +79,50 @@ def commands() -> Iterator[str]:
     )
     yield from _table(("code", "meaning"), codes)
     yield from ("", "For the output of `-o json`, see the [JSON schemas](compatibility.md#json-output).")
-    for parser in (make_parser()[0], driver_cli.parser()):
-        yield from _command(parser, parser.prog, 2)
+    program: Any = make_parser()[0]
+    yield from _command(program, program.prog, 2, with_commands=False)
+    for title, names in GROUPS.items():
+        yield from ("", f"## {title.capitalize()}", "")
+        rows = [(f"[`{name}`](#{program.prog}-{name})", program.summaries[name]) for name in names]
+        yield from _table(("command", "what it does"), rows)
+        for name in names:
+            yield from _command(_commands_of(program)[name], f"{program.prog} {name}", 3)
+    driver = driver_cli.parser()
+    yield from _command(driver, driver.prog, 2)
 
 
-def _command(parser: argparse.ArgumentParser, name: str, level: int) -> Iterator[str]:
-    yield from ("", f"{'#' * level} {name}", "")
+def _command(
+    parser: argparse.ArgumentParser, name: str, level: int, *, with_commands: bool = True
+) -> Iterator[str]:
+    """The parts of a command in the order of its help."""
+    yield from ("", f"{'#' * level} {name}")
     if parser.description:
-        yield from (parser.description, "")
-    formatter = argparse.HelpFormatter(name)
-    options, below = [], []
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            below = list(action.choices.items())
-        elif action.help != argparse.SUPPRESS and "--help" not in action.option_strings:
-            words = ", ".join(f"`{option}`" for option in action.option_strings)
-            value = "" if action.nargs == 0 else formatter._format_args(action, _placeholder(action))
-            shown = f"{words} `{value}`" if words and value else words or f"`{value}`"
-            options.append((shown, formatter._expand_help(action) if action.help else ""))
-    if options:
-        yield from _table(("option", "meaning"), options)
+        yield from ("", parser.description)
     if parser.epilog:
         yield from ("", "```text", *parser.epilog.rstrip().splitlines(), "```")
-    for word, parser_below in below:
-        yield from _command(parser_below, f"{name} {word}", level + 1)
+    arguments, options, *groups = parser._action_groups
+    tables = {"option": [*arguments._group_actions, *options._group_actions]}
+    tables |= {str(group.title): group._group_actions for group in groups}
+    for title, actions in tables.items():
+        if rows := list(_options(actions, name)):
+            yield from ("", *_table((title, "meaning"), rows))
+    for word, below in _commands_of(parser).items() if with_commands else ():
+        yield from _command(below, f"{name} {word}", level + 1)
+
+
+def _commands_of(parser: argparse.ArgumentParser) -> dict[str, argparse.ArgumentParser]:
+    return next((a.choices for a in parser._actions if isinstance(a, argparse._SubParsersAction)), {})
+
+
+def _options(actions: Iterable[argparse.Action], command: str) -> Iterator[tuple[str, str]]:
+    formatter = argparse.HelpFormatter(command)
+    for action in actions:
+        if action.nargs == argparse.PARSER or action.help == argparse.SUPPRESS or action.dest == "help":
+            continue
+        words = ", ".join(f"`{option}`" for option in action.option_strings)
+        value = "" if action.nargs == 0 else formatter._format_args(action, _placeholder(action))
+        shown = f"{words} `{value}`" if words and value else words or f"`{value}`"
+        yield shown, formatter._expand_help(action) if action.help else ""
 
 
 def _placeholder(action: argparse.Action) -> str:

@@ -8,6 +8,7 @@ Every module of this package without a leading underscore is a subcommand. It ha
 
 The name of the command is that of the module, with ``-`` for ``_``. All modules are imported for ``--help``
 and shell completion. So they import only the standard library at the top, and everything else inside ``run``.
+Each command also needs a place in ``_help.GROUPS``.
 
 Exit codes: 0 good, 1 findings or not placed, 2 bad input, 3 no access to the cluster.
 """
@@ -29,6 +30,7 @@ from typing import Any, NoReturn, Protocol, cast
 
 from sharing_affinity import __version__
 from sharing_affinity._boolean_flags import BooleanParser
+from sharing_affinity.cli import _help
 from sharing_affinity.command_errors import BAD_INPUT as BAD_INPUT
 from sharing_affinity.command_errors import FINDINGS as FINDINGS
 from sharing_affinity.command_errors import GOOD as GOOD
@@ -41,7 +43,7 @@ examples:
   sharing-affinity explain pod web-0     why the pod is pending
   sharing-affinity locks                 which devices are locked, and by whom
   sharing-affinity capacity              free capacity, and missing nodes
-  sharing-affinity help locks            all options of a command
+  sharing-affinity help completion       how to set up shell completion
 """
 _GLOBAL_FLAGS = ("--kubeconfig", "--context", "--as", "--as-group", "--as-uid", "--namespace", "-n")
 """The global flags of kubectl that commands have. Each has a value."""
@@ -58,35 +60,46 @@ class Subcommand(Protocol):
     def run(self, args: argparse.Namespace) -> int: ...
 
 
-class _Formatter(argparse.HelpFormatter):
-    """Wraps paragraphs. Texts of several lines, such as examples, stay as written."""
-
-    def _fill_text(self, text: str, width: int, indent: str) -> str:
-        return text if "\n" in text else super()._fill_text(text, width, indent)
-
-    def add_argument(self, action: argparse.Action) -> None:
-        super().add_argument(action)
-        if isinstance(action, argparse._SubParsersAction):
-            self._action_max_length += 2  # the indent of subcommands, which argparse ignores
-
-
 class Parser(BooleanParser):
-    """Suggests the nearest choice for a misspelt one."""
+    """The parser of a command. It suggests the nearest choice for a misspelt one."""
 
     def __init__(self, **options: Any) -> None:
-        super().__init__(**{"formatter_class": _Formatter, **options})
+        super().__init__(**options)
+        self.color = False  # as in kubectl; Python 3.14 would color only the parts that argparse formats
+
+    def format_help(self) -> str:
+        return _help.of_command(self)
 
     def _check_value(self, action: argparse.Action, value: Any) -> None:
         if action.choices is not None and value not in action.choices:
             choices = list(map(str, action.choices))
-            what = "command" if isinstance(action, argparse._SubParsersAction) else "value"
-            hint = suggestion(str(value), choices) or f"; use one of {', '.join(choices)}"
+            what = "command" if action.nargs == argparse.PARSER else "value"
+            hint = _help.instead_of(value) if action.dest == "command" else ""
+            hint = hint or suggestion(str(value), choices) or f"; use one of {', '.join(choices)}"
             raise argparse.ArgumentError(
                 None if what == "command" else action, f'unknown {what} "{value}"{hint}'
             )
 
     def error(self, message: str) -> NoReturn:
         self.exit(BAD_INPUT, f"{self.prog}: {message}\nFor help run '{self.prog} --help'.\n")
+
+
+class _Program(Parser):
+    """The parser of the whole command line. The modules of the commands get it as their ``subparsers``."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.summaries: dict[str, str] = {}
+        self._commands = self.add_subparsers(
+            dest="command", metavar="COMMAND", required=True, parser_class=Parser
+        )
+
+    def add_parser(self, name: str, **options: Any) -> argparse.ArgumentParser:
+        self.summaries[name] = options["help"]
+        return self._commands.add_parser(name, **options)
+
+    def format_help(self) -> str:
+        return _help.overview(self, self.summaries)
 
 
 class _Version(argparse.Action):
@@ -106,18 +119,15 @@ def subcommands() -> Iterator[tuple[str, Subcommand]]:
 def make_parser() -> tuple[argparse.ArgumentParser, dict[str, Subcommand]]:
     """The parser of the whole command line, and the subcommands it knows."""
     plugin = os.path.basename(sys.argv[0]).startswith("kubectl")  # noqa: PTH119 - pathlib is slow to import
-    parser = Parser(
+    parser = _Program(
         prog="kubectl sharing-affinity" if plugin else "sharing-affinity",
         description="Sharing affinity for Dynamic Resource Allocation (KEP-5981).",
         epilog=_EPILOG,
     )
     parser.add_argument("--version", action=_Version, nargs=0, help="show the version and exit")
-    subparsers: Any = parser.add_subparsers(
-        title="commands", dest="command", metavar="COMMAND", required=True, parser_class=Parser
-    )
     known: dict[str, Subcommand] = {}
     for name, module in subcommands():
-        module.add_parser(subparsers)
+        module.add_parser(cast(Any, parser))
         known[name] = module
     return parser, known
 

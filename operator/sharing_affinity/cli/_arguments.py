@@ -14,8 +14,8 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _SCHEDULERS = "default-scheduler,gke.io/optimize-utilization-scheduler"
 
 
-def add_cluster(parser: argparse.ArgumentParser) -> None:
-    """Add the flags for a cluster, as in kubectl."""
+def add_cluster(parser: argparse.ArgumentParser, *, lease: bool = False) -> None:
+    """Add the flags for a cluster, as in kubectl. ``lease`` adds the flag that finds its operator."""
     group = parser.add_argument_group("cluster")
     group.add_argument(
         "--kubeconfig",
@@ -30,6 +30,18 @@ def add_cluster(parser: argparse.ArgumentParser) -> None:
         "--as-group", action="append", metavar="GROUP", help="group to impersonate (repeatable)"
     )
     group.add_argument("--as-uid", metavar="UID", help="UID to impersonate")
+    if lease:
+        group.add_argument(
+            "--lease",
+            type=lambda text: text and namespaced_name(text),
+            metavar="NAMESPACE/NAME",
+            help="the operator's Lease; empty without leader election (default: the installed one)",
+        )
+
+
+def operator_group(parser: argparse.ArgumentParser) -> argparse._ArgumentGroup:
+    """Add the group for the flags of ``run`` that a command repeats. Call it last: few users need them."""
+    return parser.add_argument_group("flags that imitate the operator")
 
 
 def impersonation(args: argparse.Namespace) -> dict[str, Any]:
@@ -202,15 +214,6 @@ def add_rule_fences(parser: argparse._ActionsContainer) -> None:
         "--rule-fences",
         action="store_true",
         help="count DeviceTaintRules of beta versions as fences, too (Kubernetes 1.36 with the feature gate)",
-    )
-
-
-def add_lease(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--lease",
-        type=lambda text: text and namespaced_name(text),
-        metavar="NAMESPACE/NAME",
-        help="the operator's Lease; empty if it runs without leader election (default: the installed one)",
     )
 
 

@@ -14,6 +14,15 @@ if TYPE_CHECKING:
     from sharing_affinity.runtime.kube.client import Client
     from sharing_affinity.runtime.leftovers import Leftover
 
+_EPILOG = """\
+examples:
+  sharing-affinity cleanup          list what is left
+  sharing-affinity cleanup --yes    remove it
+
+Exit code: 0 if nothing is left, 1 if something is, or if an operator still
+runs.
+"""
+
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     from sharing_affinity.cli import _arguments
@@ -26,7 +35,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "the policies, the Lease. "
         "With --yes, remove it. Allocations in use stay. Cordons of devices, and the rule of a driver that "
         "still has a SharingAffinityDriver, are listed, and stay.",
-        epilog="Exit code: 0 if nothing is left, 1 if something is, or if an operator still runs.",
+        epilog=_EPILOG,
     )
     add = parser.add_argument
     add("--yes", action="store_true", help="remove what is listed")

@@ -21,7 +21,7 @@ kubectl_complete-sharing_affinity is in $PATH.
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = subparsers.add_parser(
         "completion",
-        help="print the code for shell completion",
+        help="print the code for completion in bash, zsh or fish",
         description="Print the code that completes commands, options and pods in a shell.",
         epilog=_EPILOG,
     )

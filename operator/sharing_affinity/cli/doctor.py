@@ -27,7 +27,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "doctor",
-        help="check the installation and its drivers",
+        help="check the running installation and its drivers; changes nothing",
         description="Check the API server, the operator's leader and version, admission policies, webhook, "
         "every driver, autoscalers and node groups, Kueue, and the nodes' container runtimes. "
         "Policies and webhook are tried with dry runs; nothing is changed. "
@@ -52,9 +52,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         metavar="TIME",
         help="repeat the checks until nothing is wrong, and give up after this long (without a value: 5m)",
     )
-    _arguments.add_lease(parser)
     _arguments.add_output(parser)
-    _arguments.add_cluster(parser)
+    _arguments.add_cluster(parser, lease=True)
 
 
 def run(args: argparse.Namespace) -> int:

@@ -57,8 +57,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         metavar="TIME",
         help="expect allocations that were under way for this long after the cordon (default: 10s)",
     )
-    _arguments.add_cluster(parser)
-    _arguments.add_lease(parser)
+    _arguments.add_cluster(parser, lease=True)
 
 
 def run(args: argparse.Namespace) -> int:

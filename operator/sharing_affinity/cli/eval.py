@@ -42,7 +42,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "eval",
-        help="evaluate extractors on a claim or its parameters",
+        help="show what extractors read from a claim; needs no cluster",
         description="Evaluate extractors as the operator does, on a claim, a claim template, or the opaque "
         "parameters of one config.",
         epilog=_EPILOG,

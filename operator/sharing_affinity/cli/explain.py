@@ -52,8 +52,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="explain why a pod is pending",
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
         "can do it. If the pod could be placed now, show the devices that it would get. With files, explain "
-        "the outcome of simulate. In a cluster, the flags for decisions default to the settings of the "
-        "leading operator. For a workload or a selector, pods with equal answers are grouped. With rights in "
+        "the outcome of simulate. In a cluster, the flags that imitate the operator default to its "
+        "settings. For a workload or a selector, pods with equal answers are grouped. With rights in "
         "only one namespace, show the operator's own answer from the pod, its claims and Events.",
         epilog=_EPILOG,
     )

@@ -29,14 +29,13 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "lint",
-        help="check slices: schema, extractors, cost, pools",
+        help="check files with extractors and slices; needs no cluster",
         description="Check SharingAffinitySlices and SharingAffinityDrivers: schema, CEL expressions, their "
         "cost, and the rules of pools. ResourceSlices are optional. With them, also the pool's size and its "
         "taints are checked. SharingAffinityNodeGroups are checked against their schema.",
         epilog=_EPILOG,
     )
     _arguments.add_manifests(parser, "slices to check")
-    _arguments.add_rule_fences(parser)
     _arguments.add_kubernetes_version(parser, with_cluster=False)
     parser.add_argument(
         "--target",
@@ -53,6 +52,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         metavar="FORM",
         help="text, json (default: text)",
     )
+    _arguments.add_rule_fences(_arguments.operator_group(parser))
 
 
 def arrange(argv: Sequence[str]) -> list[str]:

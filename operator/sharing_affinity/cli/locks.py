@@ -55,10 +55,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     _arguments.add_output(parser, wide="adds the driver and all claims")
     _arguments.add_manifests(parser, "read these files instead of a cluster")
-    _arguments.add_rule_fences(parser)
     _arguments.add_kubernetes_version(parser)
-    _arguments.add_cluster(parser)
-    _arguments.add_lease(parser)
+    _arguments.add_cluster(parser, lease=True)
+    _arguments.add_rule_fences(_arguments.operator_group(parser))
 
 
 def run(args: argparse.Namespace) -> int:

@@ -62,15 +62,14 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "check these SharingAffinityDrivers or DeviceClasses instead of an install; ResourceClaimTemplates "
         "beside them count as applied",
     )
-    parser.add_argument(
+    _arguments.add_output(parser)
+    _arguments.add_cluster(parser, lease=True)
+    _arguments.operator_group(parser).add_argument(
         "--scheduler-names",
         metavar="NAME,...",
         help="the schedulers whose pods the operator serves (default: the setting in --manifests, or of the "
         "operator)",
     )
-    _arguments.add_output(parser)
-    _arguments.add_cluster(parser)
-    _arguments.add_lease(parser)
 
 
 def _namespace(text: str) -> str:

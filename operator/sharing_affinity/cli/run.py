@@ -16,6 +16,12 @@ T = TypeVar("T", int, float)
 _DEFAULT = " (default: %(default)s)"
 IN_POD_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
+_EPILOG = """\
+examples:
+  sharing-affinity run                            as in the operator's pod
+  sharing-affinity run --lock-preemption=close    also close locked devices
+"""
+
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``run``. Defaults are those of `runtime.settings.Settings`."""
@@ -27,6 +33,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="run the operator",
         description="Run the operator until SIGTERM or SIGINT. Durations are written like 90s, 5m or 1d; a "
         "plain number is in seconds.",
+        epilog=_EPILOG,
     )
     add_process(parser, "the Lease")
     add = parser.add_argument

@@ -35,8 +35,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "simulate",
         help="place the pods of files, and change nothing",
         description="Place the pending pods of files, and the pods of their workloads, as the operator "
-        "would. No cluster is needed. With --cluster, the flags for decisions default to the settings of its "
-        "operator.",
+        "would. No cluster is needed. With --cluster, the flags that imitate the operator default to its "
+        "settings.",
         epilog=_EPILOG,
     )
     _arguments.add_manifests(parser, "objects to read")
@@ -56,10 +56,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="namespace of objects that name none (default: default; with --cluster that of the context)",
     )
     _arguments.add_output(parser, wide="shows why each node won")
+    _arguments.add_cluster(parser, lease=True)
     add_engine(parser)
     parser.set_defaults(scheduler_names=None, extractor_errors=None)
-    _arguments.add_lease(parser)
-    _arguments.add_cluster(parser)
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
@@ -73,22 +72,22 @@ def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
     from sharing_affinity.cli import _arguments
 
     _arguments.add_manifests(parser, "read these files instead of a cluster")
+    _arguments.add_cluster(parser, lease=True)
     add_engine(parser)
     parser.set_defaults(scheduler_names=None, extractor_errors=None)
-    _arguments.add_lease(parser)
-    _arguments.add_cluster(parser)
 
 
 def add_engine(parser: argparse.ArgumentParser) -> None:
     """Add the flags of the operator that affect decisions."""
     from sharing_affinity.cli import _arguments, _preemption
 
-    _arguments.add_gates(parser)
-    _arguments.add_scoring(parser)
-    _arguments.add_schedulers(parser)
-    _arguments.add_extractor_errors(parser)
-    _arguments.add_rule_fences(parser)
-    _preemption.add_mode(parser)
+    group = _arguments.operator_group(parser)
+    _arguments.add_gates(group)
+    _arguments.add_scoring(group)
+    _arguments.add_schedulers(group)
+    _arguments.add_extractor_errors(group)
+    _arguments.add_rule_fences(group)
+    _preemption.add_mode(group)
     _arguments.add_kubernetes_version(parser)
 
 

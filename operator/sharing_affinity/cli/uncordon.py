@@ -14,6 +14,12 @@ if TYPE_CHECKING:
 
 arrange = _device.arrange
 
+_EPILOG = """\
+examples:
+  sharing-affinity uncordon device node-1/eth1
+  sharing-affinity uncordon device node-1/eth1 --dry-run
+"""
+
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = subparsers.add_parser(
@@ -21,6 +27,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="let claims have a cordoned device again",
         description="Delete the DeviceTaintRule that cordon or drain has created for a device. "
         "Needs ClusterRole sharing-affinity-drain.",
+        epilog=_EPILOG,
     )
     _device.add_arguments(parser)
     _arguments.add_cluster(parser)

@@ -23,7 +23,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "verify",
-        help="try a DRA driver with test pods",
+        help="check a running driver by starting test pods on its devices",
         description="Start test pods on a shared device that is free. Check that pods with equal settings "
         "share the device, and that a pod with other settings waits for it. This takes about a minute. "
         "Everything is removed at the end.",
@@ -40,8 +40,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="also allocate devices in use to a pod with other settings: does the driver refuse it?",
     )
     _arguments.add_output(parser)
-    _arguments.add_cluster(parser)
-    _arguments.add_lease(parser)
+    _arguments.add_cluster(parser, lease=True)
 
 
 def run(args: argparse.Namespace) -> int:

@@ -7,6 +7,12 @@ import sys
 
 from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS
 
+_EPILOG = """\
+examples:
+  sharing-affinity webhook                        as in the webhook's pod
+  sharing-affinity webhook --listen=:10250        on another port
+"""
+
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``webhook``. Defaults are those of `webhook.app.Settings`."""
@@ -18,6 +24,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="run the admission webhook",
         description="Validate SharingAffinitySlices and SharingAffinityDrivers at admission, until SIGTERM "
         "or SIGINT. Durations are written like 60s or 90d; a plain number is in seconds.",
+        epilog=_EPILOG,
     )
     add_process(parser, "Service and Secret")
     add = parser.add_argument

@@ -94,8 +94,7 @@ def _action(
         help="name of the DRA driver" + (" (default: that of the manifest in FILE)" if takes_file else ""),
     )
     action.add_argument("--pool", action="append", metavar="NAME", help="only this pool; repeatable")
-    _arguments.add_cluster(action)
-    _arguments.add_lease(action)
+    _arguments.add_cluster(action, lease=True)
     return action
 
 

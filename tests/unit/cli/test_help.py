@@ -1,0 +1,126 @@
+"""The help leads a new user to the right command, and shows its examples before its flags."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from sharing_affinity.cli import _help, make_parser, subcommands
+
+COMMANDS = [name for name, _ in subcommands()]
+IMITATING = "flags that imitate the operator"
+
+
+@pytest.fixture(autouse=True)
+def terminal(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+
+
+def sections(text):
+    """The lines below each title."""
+    return {title: body.splitlines() for title, body in re.findall(r"(?m)^(\w[\w ]*):\n((?:  .*\n)+)", text)}
+
+
+def flags(lines):
+    return {
+        flag
+        for line in lines
+        if line.startswith("  -")
+        for flag in re.findall(r"^  (?:-\w.*?, )?(--[\w-]+)", line)
+    }
+
+
+def test_each_command_has_one_line_in_one_group(cli):
+    groups = sections(cli.run("--help")[1])
+    assert "completion" in "".join(groups.pop("examples"))
+    names = [[line.split()[0] for line in lines] for lines in groups.values()]
+    assert sorted(name for group in names for name in group) == COMMANDS
+    assert (names[0][0], names[-1]) == ("explain", ["run", "webhook"])
+    assert ["lint", "eval", "preflight", "doctor", "verify"] in names
+
+
+def test_the_reference_has_the_groups_of_the_help(cli):
+    page = (Path(__file__).parents[3] / "docs/reference/commands.md").read_text()
+    expected = []
+    for title, lines in list(sections(cli.run("--help")[1]).items())[:-1]:
+        expected += [title.capitalize(), *(f"sharing-affinity {line.split()[0]}" for line in lines)]
+    assert re.findall(r"(?m)^###? (.*)", page)[1 : len(expected) + 1] == expected
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_examples_come_before_all_flags(cli, command):
+    text = cli.run(command, "--help")[1]
+    assert next(iter(sections(text))) == "examples"
+    assert text.splitlines()[1] == ""
+
+
+@pytest.mark.parametrize(
+    "usage",
+    [
+        "locks [options]",
+        "explain [KIND [NAME] ...] [options]",
+        "drain device POOL/DEVICE [options]",
+        "verify --driver NAME -f FILE [FILE ...] [options]",
+        "eval (-e CEL | -f FILE | --stdin) [options]",
+        "extractors status --driver NAME [options]",
+    ],
+)
+def test_the_usage_names_only_operands_and_required_flags(cli, usage):
+    command = re.match(r"[a-z]+( status)?", usage)[0]
+    assert cli.run(*command.split(), "--help")[1].startswith(f"usage: sharing-affinity {usage}\n")
+
+
+@pytest.mark.parametrize("command", sorted(set(COMMANDS) - {"run", "webhook"}))
+def test_flags_of_the_operator_come_last_in_their_own_group(cli, command):
+    operator = sections(cli.run("run", "--help")[1])
+    del operator["cluster"]
+    settings = set().union(*map(flags, operator.values())) - {"--help", "--namespace"}
+    own = sections(cli.run(command, "--help")[1])
+    repeated = set().union(*map(flags, own.values())) & settings
+    assert repeated == flags(own.get(IMITATING, ()))
+    assert (list(own)[-1] == IMITATING) == bool(repeated)
+    assert bool(repeated) == (command in ("capacity", "explain", "lint", "locks", "preflight", "simulate"))
+
+
+def test_the_help_of_the_plugin_names_kubectl(monkeypatch):
+    monkeypatch.setattr("sys.argv", ["/usr/local/bin/kubectl-sharing_affinity"])
+    text = make_parser()[0].format_help()
+    assert text.startswith("usage: kubectl sharing-affinity COMMAND")
+    assert "'kubectl sharing-affinity help COMMAND'" in text
+    assert max(map(len, text.splitlines())) <= 80
+
+
+@pytest.mark.parametrize("columns", ["1", "300"])
+def test_the_help_has_the_same_words_in_any_terminal(cli, monkeypatch, columns):
+    usual = [cli.run(*words, "--help")[1] for words in ((), ("verify",))]
+    monkeypatch.setenv("COLUMNS", columns)
+    other = [cli.run(*words, "--help")[1] for words in ((), ("verify",))]
+    assert other != usual
+    assert ["".join(text.split()) for text in other] == ["".join(text.split()) for text in usual]
+
+
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [
+        ("status", '"status"; use "locks" for devices, "explain" for pending pods, or "doctor"'),
+        ("-n team get locks -o wide", '"get"; use "locks" for devices'),
+        ("help describe", '"describe"; use "locks" for devices, "explain" for pending pods'),
+        ("validate -f a.yaml", '"validate"; use "lint" for files'),
+        ("install", '"install"; use Helm or kubectl'),
+        ("frobnicate", '"frobnicate"; use one of capacity, cleanup'),
+        ("extractors get", '"get"; use one of plan, apply'),
+    ],
+)
+def test_an_unknown_command_gets_the_command_that_does_its_work(cli, line, advice):
+    code, out, err = cli.run(*line.split())
+    assert (code, out) == (2, "")
+    assert f"unknown command {advice}" in err
+
+
+def test_suggested_commands_and_pages_exist(cli):
+    assert not _help._INSTEAD.keys() & set(COMMANDS)
+    advice = " ".join(set(_help._INSTEAD.values()))
+    for command in set(re.findall(r'"(?!kubectl)([a-z][a-z ]*[a-z])"', advice)):
+        assert cli.run(*command.split(), "--help")[0] == 0, command
+    for page in re.findall(r"docs/\S+", advice):
+        assert (Path(__file__).parents[3] / page).exists()
