@@ -10,7 +10,9 @@ from harness.commands import Cli
 from affinity_driver import cli
 from affinity_driver.cdi import CdiDirectory
 from affinity_driver.disk import Disk
-from affinity_driver.profiles import fpga
+from affinity_driver.hardware import MockDevices
+from affinity_driver.prepare import DeviceState
+from affinity_driver.profiles import ProfileOptions, fpga
 from affinity_driver.state import checkpoint
 from affinity_driver.testing import Node
 from sharing_affinity.api import (
@@ -65,7 +67,35 @@ def test_device_nodes_and_mounts_would_be_written_alike(tmp_path, monkeypatch):
     texts = {file.name: file.read_text() for file in (tmp_path / "cdi").iterdir()}
     new = {name: json.loads(text.replace(str(tmp_path), "/tmp/node")) for name, text in texts.items()}
     assert len(old) == 2
+    for spec in old.values():
+        # The two changes for user namespaces: a file of zeros has the device's name, and variables its path.
+        edits = spec["devices"][0]["containerEdits"]
+        zeros = "/tmp/node/plugins/fpga.sharingaffinity.dev/hardware/zeros"
+        edits["mounts"][0] |= {"hostPath": zeros, "options": ["bind", "ro", "nosuid"]}
+        paths = ["FPGA_DEVICE_FILE=/dev/zero", "FPGA_FPGA0_DEVICE_FILE=/dev/zero"]
+        edits["env"] = sorted([*edits["env"], *paths], key=lambda entry: entry.partition("=")[0])
     assert part_of(new, old) == old
+
+
+@pytest.mark.parametrize("with_checkpoint", [True, False])
+def test_the_claims_of_stored_cdi_files_keep_their_names_paths_and_variables(tmp_path, with_checkpoint):
+    shutil.copytree(STORED / "3222afc2", tmp_path / "cdi")
+    plugin = tmp_path / "plugins" / fpga.GROUP
+    plugin.mkdir(parents=True)
+    stored = checkpoint.decode((STORED / "3222afc2/checkpoint.json").read_bytes())
+    if with_checkpoint:
+        shutil.copy(STORED / "3222afc2/checkpoint.json", plugin)
+    profile = fpga.FpgaProfile(ProfileOptions(), MockDevices(plugin / "hardware", stored.boot_id))
+    cdi = CdiDirectory(tmp_path / "cdi", fpga.GROUP, "fpga", Disk())
+    assert len(DeviceState(plugin, profile, cdi, stored.boot_id, Disk()).start().claims) == 2
+    for uid in stored.claims:
+        old, new = load(f"3222afc2/{cdi.file(uid).name}"), load(cdi.file(uid))
+        before, after = (spec["devices"][0].pop("containerEdits") for spec in (old, new))
+        assert new == old
+        assert set(before["env"]) < set(after["env"])
+        assert after["deviceNodes"] == before["deviceNodes"]
+        assert [m["containerPath"] for m in after["mounts"]] == [m["containerPath"] for m in before["mounts"]]
+        assert all(Path(mount["hostPath"]).exists() for mount in after["mounts"])
 
 
 def test_status_shows_the_checkpoint(tmp_path, capsys):

@@ -32,6 +32,7 @@ from e2e.product import Process, Product
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 NODE = "node-a"
 FPGA = "fpga.sharingaffinity.dev"
+ZEROS = '"' + r"\x00" * 8 + '"'
 
 
 class Stage:
@@ -70,10 +71,15 @@ class Stage:
         return "fpga"
 
     def opens_fpga(self, name: str) -> bool:
-        printed = self.cluster.kubectl(
-            "-n", self.namespace, "exec", name, "--", "/test", "open", "/dev/fpga0"
+        """Whether the container reads zeros from its device file, and under the name of its device."""
+        device, named = (
+            self.read(name, path) for path in (self.environment(name)["FPGA_DEVICE_FILE"], "/dev/fpga0")
         )
-        return printed.startswith("Dc")
+        return (device, named) == (f"Dc{ZEROS}", ZEROS)
+
+    def read(self, name: str, path: str) -> str:
+        """The type of a file in a container, and its first eight bytes in quotes."""
+        return self.cluster.kubectl("-n", self.namespace, "exec", name, "--", "/test", "open", path).strip()
 
     def pod(self, name: str, *claims: str) -> None:
         """Create a pod that uses the claims and waits for its end."""

@@ -95,7 +95,8 @@ def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, n
     ]
     (device,) = {device for _, device, _ in shares}
     for pod, _, share in shares:
-        assert read(pod, f"/dev/{device}") == 'Dc"' + r"\x00" * 8 + '"'
+        path = kubectl("exec", pod, "--", "/test", "env", "FPGA_DEVICE_FILE").strip().partition("=")[2]
+        assert read(pod, path) == "Dc" + read(pod, f"/dev/{device}") == 'Dc"' + r"\x00" * 8 + '"'
         assert read(pod, f"/run/fpga/{share}/bitstream") == r'"ml-v1\n"'
     for pod, path in (("plain", f"/dev/{device}"), ("one", f"/run/fpga/{max(shares)[2]}/bitstream")):
         with pytest.raises(ClusterError, match="no such file"):

@@ -4,7 +4,8 @@ Unlike a NIC, it takes seconds to program. The bitstream stays loaded after the 
 claim with the same bitstream does not wait. ``keeps_setting`` makes the operator send that claim here.
 
 A container gets the FPGA's device file, and a folder that belongs to its share. The device file is the
-node's /dev/zero under another name, so the mock needs no privileges.
+node's /dev/zero, so the mock needs no privileges. ``FPGA_DEVICE_FILE`` has its path: in a user namespace,
+neither a device node nor a mount can give it another name.
 """
 
 import shutil
@@ -26,6 +27,8 @@ V1 = f"{GROUP}/v1"
 KIND = "FPGAConfig"
 
 _SCHEMAS: Mapping[tuple[str, str], Mapping[str, Field]] = {(V1, KIND): {"bitstream": Field(text(253))}}
+_DEVICE_FILE = "/dev/zero"
+_ZEROS = 64 * 2**20
 
 
 class FpgaProfile(ShareProfile):
@@ -56,27 +59,27 @@ class FpgaProfile(ShareProfile):
             shutil.rmtree(_shares(self.hardware, device))
 
     def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
-        node = DeviceNode("/dev/zero", read_only=share.admin)
-        # Real hardware needs only the node. A mount renames it, since host_path fails in a user namespace.
-        alias = Mount(f"/dev/{share.device}", node.path, read_only=False)
+        node = DeviceNode(_DEVICE_FILE, read_only=share.admin)
+        # For programs that read /dev/fpga0 instead of $FPGA_DEVICE_FILE. Real hardware needs only the node.
+        zeros = Mount(f"/dev/{share.device}", _file_of_zeros(self.hardware))
         if share.admin:
-            return [node, alias]
+            return [node, zeros]
         folder = _shares(self.hardware, share.device) / name
         folder.mkdir(parents=True, exist_ok=True)
         file, content = folder / "bitstream", f"{share.keys.get('bitstream', '')}\n".encode()
         if self.hardware.disk.read(file) != content:  # else a container may be reading it
             file.write_bytes(content)
         # One container can have several shares, so each needs a path of its own.
-        return [node, alias, Mount(f"/run/fpga/{share.share_id or share.device}", folder)]
+        return [node, zeros, Mount(f"/run/fpga/{share.share_id or share.device}", folder)]
 
     def unprepare_share(self, share: Share, name: str) -> None:
         with suppress(FileNotFoundError):
             shutil.rmtree(_shares(self.hardware, share.device) / name)
 
     def environment(self, share: Share) -> Mapping[str, str]:
-        """``FPGA_BITSTREAM`` and others, also with the device in the name."""
+        """``FPGA_BITSTREAM``, ``FPGA_DEVICE_FILE`` and others, also with the device in the name."""
         values = {"BITSTREAM": share.keys.get("bitstream", ""), "SHARE_ID": share.share_id or ""}
-        return self.variables("FPGA", share, values)
+        return self.variables("FPGA", share, {**values, "DEVICE_FILE": _DEVICE_FILE})
 
     def _device(self, number: int) -> Device:
         attributes: JsonObject = {
@@ -85,6 +88,15 @@ class FpgaProfile(ShareProfile):
             "numaNode": {"int": number % 2},
         }
         return Device(f"fpga{number}", attributes, {"slots": self.slot_capacity()})
+
+
+def _file_of_zeros(hardware: MockDevices) -> Path:
+    """Create a sparse file that reads like /dev/zero. Mount it read-only, or a pod could fill the disk."""
+    hardware.directory.mkdir(parents=True, exist_ok=True)
+    path = hardware.directory / "zeros"
+    with path.open("ab") as file:
+        file.truncate(_ZEROS)
+    return path
 
 
 def _shares(hardware: MockDevices, device: str) -> Path:

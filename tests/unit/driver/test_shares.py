@@ -211,8 +211,8 @@ class TestFpga:
             assert edit["deviceNodes"] == [
                 {"path": "/dev/zero", "hostPath": "/dev/zero", "permissions": "rw"}
             ]
-            alias, mount = edit["mounts"]
-            assert (alias["containerPath"], alias["hostPath"]) == ("/dev/fpga0", "/dev/zero")
+            assert {"FPGA_DEVICE_FILE=/dev/zero", "FPGA_FPGA0_DEVICE_FILE=/dev/zero"} <= set(edit["env"])
+            _, mount = edit["mounts"]
             assert (mount["containerPath"], mount["options"]) == (
                 f"/run/fpga/s{uid}",
                 ["bind", "ro", "nosuid"],
@@ -222,13 +222,26 @@ class TestFpga:
         assert not Path(mount["hostPath"]).exists()
         assert usable(rig, "1") == 3
         rig.state.unprepare("1")
-        assert left(rig) == {"fpga0.json"}
+        assert left(rig) == {"fpga0.json", "zeros"}
 
-    def test_admin_access_reads_the_device_and_changes_nothing(self, tmp_path):
+    @pytest.mark.parametrize("admin", [False, True])
+    def test_no_mount_comes_from_dev_and_the_name_of_the_device_reads_zeros(self, tmp_path, admin):
+        """In a user namespace, CDI 1.1.1 asks for ID-mapped mounts, which the node's /dev refuses."""
+        rig = Rig.make(tmp_path, profile="fpga")
+        rig.prepare(fpga_claim("2"))
+        rig.prepare(fpga_claim("1", admin))
+        rig.state.unprepare("2")
+        mounts = {mount["containerPath"]: mount for mount in edits(rig, "1")[0]["mounts"]}
+        assert all(Path(mount["hostPath"]).is_relative_to(tmp_path) for mount in mounts.values())
+        assert "ro" in mounts["/dev/fpga0"]["options"]
+        with Path(mounts["/dev/fpga0"]["hostPath"]).open("rb") as file:
+            assert file.read(2**20) == bytes(2**20)
+
+    def test_admin_access_reads_the_device_and_programs_nothing(self, tmp_path):
         rig = Rig.make(tmp_path, profile="fpga")
         rig.prepare(fpga_claim("1", admin=True))
         assert edits(rig, "1")[0]["deviceNodes"][0]["permissions"] == "r"
-        assert left(rig) == {"1"}
+        assert left(rig) == {"1", "zeros"}
 
     def test_the_holder_of_a_dedicated_device_decides_over_admin_access(self, tmp_path):
         rig = Rig.make(tmp_path, profile="fpga")
@@ -243,4 +256,4 @@ class TestFpga:
         assert usable(new, "1") == 3
         assert (tmp_path / "plugin/checkpoint.json").read_bytes() == stored
         assert Rig.make(tmp_path, profile=FpgaWithoutShares).state.unprepare("1")
-        assert left(new.restart()) == {"fpga0.json"}
+        assert left(new.restart()) == {"fpga0.json", "zeros"}
