@@ -7,6 +7,7 @@ checkpoint entry, in case the checkpoint is lost while containers run.
 
 import json
 import os
+import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -21,6 +22,7 @@ CDI_VERSION = "0.6.0"
 ANNOTATION = "sharingaffinity.dev/prepared"
 Files = Mapping[str, Sequence[DeviceNode | Mount]]
 """The device nodes and mounts for each CDI device name."""
+_ESCAPE = re.compile(r"(\\ud[89ab]\w\w\\ud[c-f]\w\w)|\\.")
 
 
 def device_name(claim_uid: str, share: Share) -> str:
@@ -64,13 +66,27 @@ def _edits(environment: Mapping[str, str], files: Sequence[DeviceNode | Mount]) 
     return edits
 
 
+def _encode(body: JsonObject) -> bytes:
+    """Write JSON that is also YAML, because runtimes read it with a YAML parser.
+
+    That parser needs control characters escaped, but refuses the pair of escapes for a character such as an
+    emoji.
+    """
+    text = json.dumps(body, indent=1, sort_keys=True)
+    if "\\ud" in text:
+        text = _ESCAPE.sub(lambda found: json.loads(f'"{found[1]}"') if found[1] else found[0], text)
+    return text.encode() + b"\n"
+
+
 class CdiDirectory:
     """The driver's files in the CDI directory. The CDI kind is ``driver/kind_class``."""
 
     def __init__(self, path: Path, driver: str, kind_class: str, disk: Disk) -> None:
         self.path = path
         self.driver = driver
-        self.kind = f"{driver}/{kind_class}"
+        # Kubernetes lets a driver's name begin with a digit, and CDI does not. No driver has an underscore.
+        vendor = f"dra_{driver}" if driver[:1].isdigit() else driver
+        self.kind = f"{vendor}/{kind_class}"
         self._prefix = f"{driver}-{kind_class}_"
         self._disk = disk
 
@@ -85,8 +101,7 @@ class CdiDirectory:
         self, claim: PreparedClaim, environment: Mapping[str, Mapping[str, str]], files: Files | None = None
     ) -> bool:
         """Write the claim's file unless it is up to date; returns whether it was written."""
-        body = spec(self.kind, claim, environment, files)
-        data = json.dumps(body, indent=1, sort_keys=True).encode() + b"\n"
+        data = _encode(spec(self.kind, claim, environment, files))
         path = self.file(claim.uid)
         if self._disk.read(path) == data:
             return False

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
+import pytest
+import yaml
 from harness.driver_objects import claim, share
 
 from affinity_driver.cdi import ANNOTATION, CdiDirectory, device_name, spec
@@ -43,6 +46,24 @@ class TestCdi:
         assert directory.recover() == {}
         assert directory.remove("1")
         assert not directory.remove("1")
+
+    @pytest.mark.parametrize(
+        "value", ["\U0001f680", "\\ud83d\\ude80", "\\\U0001f680", "é\x7f\x85\u2028\ufffe\n"]
+    )
+    def test_a_yaml_parser_reads_each_value_as_written(self, tmp_path: Path, value: str) -> None:
+        directory, one = CdiDirectory(tmp_path, "nic.example.com", "nic", Disk()), claim("1", share(value))
+        directory.ensure(one, {device_name("1", one.shares[0]): {"A": value}})
+        data = directory.file("1").read_bytes()
+        assert yaml.safe_load(data) == json.loads(data)
+        assert json.loads(data)["devices"][0]["containerEdits"]["env"] == [f"A={value}"]
+        assert directory.recover() == {"1": one}
+
+    def test_the_vendor_begins_with_a_letter_and_files_keep_their_names(self, tmp_path: Path) -> None:
+        directory, one = CdiDirectory(tmp_path, "5g.example.com", "radio", Disk()), claim("1", share())
+        directory.ensure(one, {device_name("1", one.shares[0]): {"A": "1"}})
+        kind = json.loads((tmp_path / "5g.example.com-radio_1.json").read_bytes())["kind"]
+        assert kind == "dra_5g.example.com/radio"
+        assert directory.device_id("1", one.shares[0]) == f"{kind}=1-eth1-s-1"
 
     def test_annotation_is_a_string(self) -> None:
         body = spec("k/c", claim("1", share()), {device_name("1", claim("1", share()).shares[0]): {"A": "1"}})
