@@ -8,6 +8,7 @@ import pytest
 from sharing_affinity.cli import _help, make_parser, subcommands
 
 COMMANDS = [name for name, _ in subcommands()]
+ACTIONS = ("plan", "apply", "hold", "status", "expand")
 IMITATING = "flags that imitate the operator"
 
 
@@ -47,9 +48,10 @@ def test_the_reference_has_the_groups_of_the_help(cli):
     assert re.findall(r"(?m)^###? (.*)", page)[1 : len(expected) + 1] == expected
 
 
-@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize("command", [*COMMANDS, *(f"extractors {action}" for action in ACTIONS)])
 def test_examples_come_before_all_flags(cli, command):
-    text = cli.run(command, "--help")[1]
+    text = cli.run(*command.split(), "--help")[1]
+    assert f"sharing-affinity {command}" in sections(text)["examples"][0]
     assert next(iter(sections(text))) == "examples"
     assert text.splitlines()[1] == ""
 

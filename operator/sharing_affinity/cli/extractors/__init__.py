@@ -12,6 +12,7 @@ examples:
   sharing-affinity extractors plan --driver nic.example.com -f keys.yaml
   sharing-affinity extractors apply --driver nic.example.com -f keys.yaml
   sharing-affinity extractors plan -f driver.yaml
+  sharing-affinity extractors hold --driver nic.example.com
   sharing-affinity extractors expand -f driver.yaml
 
 Exit code: 0 if done, 1 if a device in use would take no new claims, or if a
@@ -40,6 +41,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "expand",
         help="show the expression that each field stands for",
         description="Print manifests with an expression in place of each field. Needs no cluster.",
+        epilog=_examples("expand"),
     )
     expand.add_argument(
         "-f",
@@ -80,12 +82,20 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
 
 
+def _examples(action: str) -> str:
+    return "\n".join(
+        ("examples:", *(line for line in _EPILOG.splitlines() if f" extractors {action} " in line))
+    )
+
+
 def _action(
     actions: argparse._SubParsersAction[argparse.ArgumentParser], name: str, text: str
 ) -> argparse.ArgumentParser:
     from sharing_affinity.cli import _arguments
 
-    action = actions.add_parser(name, help=text, description=f"{text[0].upper()}{text[1:]}.")
+    action = actions.add_parser(
+        name, help=text, description=f"{text[0].upper()}{text[1:]}.", epilog=_examples(name)
+    )
     takes_file = name in ("plan", "apply")
     action.add_argument(
         "--driver",
