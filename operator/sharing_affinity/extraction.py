@@ -35,6 +35,7 @@ from kubernetes_cel.memory import Memo, Memory
 from sharing_affinity.api import DeviceConfig, Extractor, names
 from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.config_fields import VARIABLES as VARIABLES
+from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.extractors import FieldExtractor
 from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten
 
@@ -166,6 +167,31 @@ NOT_READ: Final = Evaluation("", applies=False)
 def environment(memory: Memory | None = None) -> Environment:
     """What the expressions of extractors are compiled in."""
     return Environment.admission(memory, VARIABLES)
+
+
+@dataclass(frozen=True, slots=True)
+class Refusal:
+    """Why admission refuses an extractor. ``rule`` is compile or cost."""
+
+    rule: str
+    message: str
+
+
+def refusal(extractor: Extractor, compiler: Environment, *, declared: bool = False) -> Refusal | None:
+    """Check that the expression compiles, and that its cost alone is within the pool's budget.
+
+    ``declared``: the extractor is of a SharingAffinityDriver, so the advice may name a ``field``."""
+    try:
+        cost = compiler.compile(extractor.expression, output="string").estimate.max
+    except CompileError as problem:
+        return Refusal("compile", f"{extractor.name} ({problem.kind}): {problem.message}")
+    if cost <= names.POOL_COST_BUDGET:
+        return None
+    return Refusal(
+        "cost",
+        f"{extractor.name}: {estimated_cost(cost)}, over the pool's budget of {names.POOL_COST_BUDGET}; "
+        f"{cost_advice(extractor.expression, declared=declared)}",
+    )
 
 
 class CelEvaluator:

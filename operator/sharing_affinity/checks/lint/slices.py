@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from kubernetes_cel import CompileError, Environment
+from kubernetes_cel import Environment
 from sharing_affinity import extraction, pools
 from sharing_affinity.api import (
     AffinityDriver,
@@ -22,7 +22,6 @@ from sharing_affinity.api import (
     parse_slice,
     parse_taint_rule,
 )
-from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
 from sharing_affinity.manifests.crd_schema import PLURALS, SchemaChecker, as_stored, schema_of
 from sharing_affinity.manifests.documents import Document, version_problem
@@ -145,20 +144,8 @@ def _extractors(
 ) -> Iterator[LintFinding]:
     declared = isinstance(found, AffinityDriver)
     for i, extractor in enumerate(found.extractors):
-        path = f"spec.sharingAffinity[{i}].expression"
-        try:
-            program = environment.compile(extractor.expression, output="string")
-        except CompileError as problem:
-            yield finding(document, path, "compile", f"{extractor.name} ({problem.kind}): {problem.message}")
-            continue
-        if program.estimate.max > names.POOL_COST_BUDGET:
-            yield finding(
-                document,
-                path,
-                "cost",
-                f"{extractor.name}: {estimated_cost(program.estimate.max)}, over the pool's budget of "
-                f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression, declared=declared)}",
-            )
+        if refusal := extraction.refusal(extractor, environment, declared=declared):
+            yield finding(document, f"spec.sharingAffinity[{i}].expression", refusal.rule, refusal.message)
 
 
 def _pools(
