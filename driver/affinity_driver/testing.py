@@ -5,6 +5,7 @@ runtime. Everything between these two steps is the code of a running driver (`pr
 """
 
 import json
+import stat
 import sys
 import uuid
 import warnings
@@ -26,7 +27,8 @@ from .prepare import DeviceState
 from .profiles import Profile, ProfileOptions
 from .profiles.checked import CheckedProfile
 from .profiles.definition import check_class, create, driver_name, unused_methods
-from .publish.slices import Pool, problems
+from .publish.admission import refusals
+from .publish.slices import Pool
 
 __all__ = ["Container", "Node"]
 
@@ -50,7 +52,7 @@ class Node:
     """A driver with its files in ``directory``. A second one with the same directory is a restart.
 
     A refusal raises PrepareError. A mistake of the profile raises AssertionError, so that no test takes it
-    for a refusal.
+    for a refusal. So do results that admission or the container runtime would refuse.
     """
 
     def __init__(
@@ -70,7 +72,7 @@ class Node:
             self._resolver = Resolver(profile.driver, _NODE, checked)
             self._state = DeviceState(plugin, checked, self._cdi, _BOOT, Disk())
             pool = Pool(profile.driver, _NODE, "", tuple(checked.devices()), tuple(checked.extractors()))
-            self._mistakes += problems(pool)
+            self._mistakes += refusals(pool)
             self._state.start()
             for device in pool.devices:
                 checked.fault(device.name)
@@ -113,7 +115,9 @@ class Node:
             self._state.prepare(wanted)  # as after a restart: every method must allow a second call
             self._checked.report(wanted.shares[0])  # a driver would now write the claim's status
         (entry,) = json.loads(self._cdi.file(uid).read_bytes())["devices"]
-        return _container(entry["containerEdits"])
+        container = _container(entry["containerEdits"])
+        _check_files(container)
+        return container
 
     def unprepare(self, claim: str) -> None:
         """Undo ``prepare``. As for the kubelet, an unknown claim is no error."""
@@ -195,6 +199,29 @@ def _container(edits: JsonObject) -> Container:
         mounts={mount["containerPath"]: Path(mount["hostPath"]) for mount in mounts},
         read_only=frozenset(read_only),
     )
+
+
+def _check_files(container: Container) -> None:
+    """Check the sources as the runtime does. They may be missing: this machine need not have the hardware."""
+    for path, source in container.device_nodes.items():
+        problem = f"CDI refuses the DeviceNode {path}: {source} is"
+        try:
+            mode = source.lstat().st_mode
+        except OSError:
+            continue
+        if stat.S_ISLNK(mode):
+            raise AssertionError(f"{problem} a symbolic link; use the path of its target")
+        if stat.S_ISDIR(mode):
+            raise AssertionError(f"{problem} a folder; name each device file in it")
+        if stat.S_ISREG(mode):  # only a warning, because a test may use it in place of a device
+            warnings.warn(f"{problem} a regular file; use a Mount", stacklevel=3)
+    for path, source in container.mounts.items():
+        if source.is_relative_to("/dev") and not source.is_relative_to("/dev/shm"):
+            warnings.warn(
+                f"the Mount {path} can stop pods with hostUsers: false, because {source} is in /dev; use a "
+                "DeviceNode without host_path, and put its path into a variable",
+                stacklevel=3,
+            )
 
 
 def _disagreement(refusal: PrepareError | None, *, together: bool) -> str:

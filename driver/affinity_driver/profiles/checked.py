@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import re
 import time
 import traceback
 from collections.abc import Callable, Iterable, Mapping
@@ -29,6 +30,9 @@ from .definition import sets_up_shares
 _T = TypeVar("_T")
 LOG_AGAIN = 60.0
 """Seconds until the same mistake is logged again; ``fault`` is called every few seconds."""
+_UNUSABLE = re.compile(r"[\0\ud800-\udfff]")
+"""runc refuses NUL, and CDI refuses the surrogates that stand for undecodable bytes."""
+_NO_TEXT = "has a NUL character or is not UTF-8"
 
 
 class MistakeError(PrepareError):
@@ -187,6 +191,8 @@ def _container_files(result: object) -> tuple[DeviceNode | Mount, ...]:
         for field in ("path",) if same_path else ("path", "host_path"):
             if not str(getattr(file, field)).startswith("/"):
                 raise _WrongResultError(f"a {type(file).__name__} whose {field} is not absolute")
+            if _UNUSABLE.search(str(getattr(file, field))):
+                raise _WrongResultError(f"a {type(file).__name__} whose {field} {_NO_TEXT}")
     return files
 
 
@@ -220,7 +226,10 @@ def _variables(result: object, required: bool) -> dict[str, str]:
         raise _WrongResultError("no variable; a container must get at least one")
     if not all(isinstance(name, str) and name and "=" not in name for name in result):
         raise _WrongResultError("a variable with an invalid name")
-    return {name: f"{value}" for name, value in result.items()}
+    variables = {name: f"{value}" for name, value in result.items()}
+    if any(_UNUSABLE.search(name + value) for name, value in variables.items()):
+        raise _WrongResultError(f"a variable that {_NO_TEXT}")
+    return variables
 
 
 def _fault(result: object) -> str:

@@ -8,6 +8,8 @@ from affinity_driver.hardware import MockDevices
 
 from .base import Profile, ProfileOptions, ShareProfile
 
+_CDI_CLASS = re.compile(r"[A-Za-z]([A-Za-z0-9_.-]*[A-Za-z0-9])?")
+
 
 class ProfileError(ValueError):
     """There is no such profile, or it cannot be used; the text says what to do."""
@@ -22,8 +24,11 @@ def check_class(kind: type[Profile]) -> None:
     if missing:
         raise ProfileError(f"{kind.__name__} must define {', '.join(missing)}")
     name = getattr(kind, "name", None)
-    if not isinstance(name, str) or not re.fullmatch(r"[\w.-]+", name):
-        raise ProfileError(f'{kind.__name__} must set name to one word, such as name = "crypto"')
+    if not isinstance(name, str) or not _CDI_CLASS.fullmatch(name):
+        raise ProfileError(
+            f'{kind.__name__} must set name to one word, such as name = "crypto"; CDI needs an ASCII letter '
+            'first, a letter or digit last, and allows also "-", "_" and "." between them'
+        )
     if not isinstance(kind.keeps_setting, bool):
         raise ProfileError(f"{kind.__name__} must set keeps_setting to True or False")
 

@@ -63,6 +63,14 @@ def checked(warnings):
         ("environment", lambda: ["A=1"], "returned list, not a dict"),
         ("environment", dict, "returned no variable"),
         ("environment", lambda: {"": "1"}, "returned a variable with an invalid name"),
+        ("environment", lambda: {"A": "tenant\0"}, "returned a variable that has a NUL character"),
+        (
+            "environment",
+            lambda: {"\udcff": "1"},
+            "returned a variable that has a NUL character or is not UTF-8",
+        ),
+        ("prepare_share", lambda: [Mount("/x", "/\udcff")], "returned a Mount whose host_path has a NUL"),
+        ("prepare_share", lambda: [DeviceNode("/x\0")], "returned a DeviceNode whose path has a NUL"),
     ],
 )
 def test_only_the_claim_fails(tmp_path, monkeypatch, warnings, method, wrong, problem):
