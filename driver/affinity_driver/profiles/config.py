@@ -73,5 +73,16 @@ def integer(lowest: int, highest: int) -> Callable[[Json], int]:
     return check
 
 
+def boolean() -> Callable[[Json], bool]:
+    """A check for true or false. Unlike ``bool``, it refuses the string "false"."""
+
+    def check(value: Json) -> bool:
+        if not isinstance(value, bool):
+            raise ValueError(f"must be true or false, not {_type(value)}")
+        return value
+
+    return check
+
+
 def _type(value: Json) -> str:
     return _TYPES.get(type(value), "null")

@@ -22,6 +22,7 @@ from sharing_affinity.api.custom_objects import parse_affinity_driver as parse_a
 from sharing_affinity.api.custom_objects import parse_metadata_slice as parse_metadata_slice
 from sharing_affinity.api.errors import BadObject as BadObject
 from sharing_affinity.api.extractors import Extractor as Extractor
+from sharing_affinity.api.extractors import expression_for as expression_for
 from sharing_affinity.api.keys import KeyMap as KeyMap
 from sharing_affinity.api.kubernetes_version import KubernetesVersion as KubernetesVersion
 from sharing_affinity.api.kubernetes_version import parse_kubernetes_version as parse_kubernetes_version

@@ -1,5 +1,7 @@
 """The helper for authors' tests: it shows what a container gets, and finds profiles that are wrong."""
 
+import re
+import runpy
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,6 +10,7 @@ import pytest
 from affinity_driver.errors import ClaimChangedError, ConfigError, HardwareError, IncompatibleError
 from affinity_driver.profiles import ProfileOptions
 from affinity_driver.profiles.base import DeviceNode, Mount, ShareProfile
+from affinity_driver.profiles.config import decode_fields
 from affinity_driver.profiles.nic import KIND, V1, V1BETA1, NicProfile
 from affinity_driver.testing import Node
 from sharing_affinity.api import Extractor
@@ -141,6 +144,27 @@ def test_the_check_finds_a_refusal_that_no_extractor_foresees(tmp_path, error, g
 
     with pytest.raises(AssertionError, match=r"(?s)but the profile refuses: another MTU.*second: .*9000"):
         Node(OneMtu, tmp_path).check_sharing("eth1", *groups)
+
+
+def test_the_manuals_number_and_boolean_are_keys_without_cel(tmp_path):
+    page = (Path(__file__).parents[3] / "docs/reference/python-library.md").read_text()
+    (tmp_path / "example.py").write_text(re.search(r"(?s)### Extractor.*?```python\n(.*?)```", page)[1])
+    example = runpy.run_path(str(tmp_path / "example.py"))
+    version, kind = f"{example['GROUP']}/v1", example["KIND"]
+    profile = changed(
+        extractors=lambda _: example["EXTRACTORS"],
+        decode=lambda _, parameters: decode_fields(parameters, {(version, kind): example["FIELDS"]}),
+    )
+    node = Node(profile, tmp_path)
+    planes = {"apiVersion": version, "kind": kind, "frequencyMHz": 1090, "biasTee": False}
+    node.check_sharing("eth1", [planes], [{**planes, "frequencyMHz": 162}], [{**planes, "biasTee": True}])
+    for wrong in ("false", 0, None):
+        with pytest.raises(ConfigError, match="biasTee: must be true or false"):
+            node.prepare("wrong", "eth1", {**planes, "biasTee": wrong})
+    with pytest.raises(ConfigError, match="sets frequencyMHz"):
+        node.prepare("untuned", "eth1", {"apiVersion": version, "kind": kind, "biasTee": True})
+    node.prepare("planes", "eth1", planes)
+    assert node.profile.hardware.values("eth1") == {"frequencyMHz": "1090", "biasTee": "false"}
 
 
 def test_the_check_does_not_take_a_full_device_for_a_lock(tmp_path):

@@ -9,7 +9,7 @@ from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.profiles.base import Device, DeviceNode, Mount, ShareProfile
 from affinity_driver.profiles.config import Field, decode_fields, integer, text
 from affinity_driver.state.prepared import Share
-from sharing_affinity.api import Extractor
+from sharing_affinity.api import Extractor, expression_for
 
 GROUP, KIND = "crypto.example.com", "CryptoConfig"
 
@@ -17,7 +17,7 @@ GROUP, KIND = "crypto.example.com", "CryptoConfig"
 FIELDS = {"keyRing": Field(text(64), required=True), "queues": Field(integer(1, 16))}
 
 # The setting that must be equal.
-KEY_RING = Extractor("keyRing", 'parameters.?keyRing.orValue("")', GROUP, KIND)
+KEY_RING = Extractor("keyRing", expression_for("keyRing"), GROUP, KIND)
 
 
 class CryptoProfile(ShareProfile):
