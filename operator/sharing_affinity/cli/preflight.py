@@ -22,7 +22,8 @@ _EPILOG = """\
 examples:
   sharing-affinity preflight
   sharing-affinity preflight --context production -o json
-  helm template CHART -n NAMESPACE | sharing-affinity preflight --manifests -
+  helm template CHART -n NAMESPACE --kube-version 1.36.0 |
+    sharing-affinity preflight --manifests -
   sharing-affinity preflight -f driver.yaml
 
 Exit code: 0 if nothing is wrong, 1 if something is.
