@@ -40,7 +40,7 @@ async def check(
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
     from sharing_affinity.checks import extended_resources
-    from sharing_affinity.checks.doctor import autoscaling, drivers, installation, kueue, policies
+    from sharing_affinity.checks.doctor import autoscaling, drivers, installation, kueue, pods, policies
     from sharing_affinity.engine import Options
     from sharing_affinity.inspection import leadership
 
@@ -48,6 +48,7 @@ async def check(
     findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
     leader = await leadership.find(client, lease)
     findings += installation.operator(leader)
+    findings += await seen("pods", pods.check(client))
     options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("policies", policies.check(client, options))
     findings += await seen("webhook", installation.webhook(client))
