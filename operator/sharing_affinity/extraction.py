@@ -254,8 +254,9 @@ class CelEvaluator:
             return NOT_READ
         outcome = program.run(dict.fromkeys(VARIABLES, parameters), cost_limit=names.POOL_COST_BUDGET)
         if outcome.error is not None:
-            problem = field_problem(extractor) or cut(str(outcome.error), _MESSAGE)
-            return Evaluation(None, outcome.error.kind, problem, outcome.cost)
+            if problem := field_problem(extractor):
+                return Evaluation(None, "non-string", problem, outcome.cost)
+            return Evaluation(None, outcome.error.kind, cut(str(outcome.error), _MESSAGE), outcome.cost)
         return Evaluation(sys.intern(str(outcome.value)), cost=outcome.cost)
 
 

@@ -828,6 +828,13 @@ class Variant(Enum):
         Cause.NOT_ACCEPTED.advice + '; did you mean "{meant}"?',
         Actor.OWNER,
     )
+    NOT_A_VALUE = (
+        Cause.NOT_A_STRING,
+        "claim {claim}: {problem}",
+        "recreate the claim with such a value; if the claim is right, an administrator has to name a field "
+        "inside it, or write an expression for key {key}",
+        Actor.OWNER,
+    )
     NOT_SHAREABLE = (
         Cause.IN_USE,
         "device is in use, and is not shareable (no allowMultipleAllocations)",

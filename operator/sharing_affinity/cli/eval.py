@@ -100,7 +100,7 @@ def run(args: argparse.Namespace) -> int:
             applies = not isinstance(value, dict) or extractor.reads(value)
             answers.append(answer := evaluate(environment, head, value, applies=applies))
             if "error" in answer and (problem := extraction.field_problem(extractor)):
-                answer["error"]["message"] = problem
+                answer["error"] = {"kind": "non-string", "message": problem}
     for answer in answers:
         print(_json(answer) if args.output == "json" else _text(answer))
     return FINDINGS if any("error" in answer for answer in answers) else GOOD

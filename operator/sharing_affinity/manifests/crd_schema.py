@@ -82,7 +82,8 @@ class SchemaChecker:
         allowed = _KINDS[kind]
         checked: Any = value
         if not isinstance(value, allowed) or (isinstance(value, bool) and kind != "boolean"):
-            yield path, f"must be of type {kind}"
+            needs_quotes = kind == "string" and isinstance(value, int | float)
+            yield path, f"must be of type {kind}{'; put it in quotes' if needs_quotes else ''}"
             return
         if "enum" in schema and value not in schema["enum"]:
             yield path, f"must be one of {', '.join(map(str, schema['enum']))}"

@@ -110,7 +110,7 @@ def _failure(
         return
     config, outcome = failed[0]
     problem = f"extractor {extractor.name} fails on {config.owner}: "
-    is_text = outcome.error_kind != "non-string"
+    is_text = outcome.error_kind != "non-string" or isinstance(extractor, FieldExtractor)
     problem += shorten(" ".join(outcome.error.split()), 200) if is_text else "the value is not a string"
 
     def works(expression: str) -> bool:

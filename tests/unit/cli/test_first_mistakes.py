@@ -165,6 +165,21 @@ def test_a_field_that_begins_with_parameters_is_noticed_without_claims(cli):
 def test_a_field_that_is_an_object_in_all_claims_is_a_warning(ask):
     answers = ask(radio.driver(radio.extractor(field="tuner")), work=radio.workload(tuner={"mhz": 1090}))
     assert all('planes: field "tuner" must be a string' in said.err for said in answers[:3])
+    assert answers.all_say('field "tuner" must be a string, a number or a boolean') == EVERYONE
+    assert "an administrator has to name a field inside it" in answers.explain.out
+    assert "publish an extractor" not in answers.explain.out + answers.simulate.out
+
+
+@pytest.mark.parametrize("field", ["frequencyMhz", "parameters.frequencyMHz"])
+def test_the_message_of_the_pod_says_that_the_field_may_be_wrong(ask, field):
+    said = ask(radio.driver(radio.extractor(field=field))).simulate.out
+    assert "the claim is right, an administrator has to correct the field of key" in " ".join(said.split())
+
+
+def test_a_number_as_default_needs_quotes(ask):
+    assert (
+        "must be of type string; put it in quotes" in ask(radio.driver(radio.extractor(default=1))).lint.out
+    )
 
 
 def test_the_extractor_of_the_driver_itself_is_not_blamed_first(ask):

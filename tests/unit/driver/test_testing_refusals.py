@@ -41,7 +41,7 @@ def one(expression, **fields):
     ("extractors", "problem"),
     [
         (one('string(parameters.?mhz.hasValue() ? parameters.mhz : "")'), ""),
-        (one("string(parameters.?mhz.orValue(0))"), "has no bound.* write: string.*hasValue"),
+        (one("string(parameters.?mhz.orValue(0))"), "has no bound.* write: 'string.*hasValue"),
         (one("parameters.mhz +"), "Syntax error"),
         (one("config.mhz"), "undeclared reference"),
         (one("1090"), "string"),

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.allocator import capacity
 from sharing_affinity.api import Device, Quantity, config_fields
 from sharing_affinity.api.extended_resources import shape_of
+from sharing_affinity.api.extractors import FieldExtractor
 from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Finding
 from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.api.slices import Capacity
@@ -142,6 +143,11 @@ def _lack(keys: RequestKeys) -> _Lack | None:
             )
     elif not in_scope and keys.configs:
         hint = ": its configs are for other drivers or requests"
+    elif isinstance(first := extractors[0], FieldExtractor):
+        other = unread(first, keys.extractors, configs)
+        if other and other.found:
+            hint += " If" if hint else f': its config has "{shorten(other.found)}"; if'
+            hint += f" the claim is right, an administrator has to correct the field of key {first.name}"
     return _Lack(f"{fields} for driver {keys.driver}{hint}", bool(hints))
 
 

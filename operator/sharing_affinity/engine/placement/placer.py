@@ -24,7 +24,7 @@ from typing import Final, TypeVar
 from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
@@ -52,7 +52,7 @@ from sharing_affinity.engine.types import (
     Reason,
     Unplaced,
 )
-from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied
+from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied, field_problem
 from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.pools import Pool
 
@@ -71,7 +71,10 @@ def _author_error(pool: Pool, claim: Claim, error: SliceError | ClaimError) -> U
         finding = Cause.CONFLICTING_VALUES(claim=name, key=error.key, values=error.message)
         return Unplaced(Reason.CLAIM_ERROR, finding, claim=name)
     if error.kind == "non-string":
-        return Unplaced(Reason.SLICE_ERROR, Cause.NOT_A_STRING(claim=name, key=error.key), claim=name)
+        finding = Cause.NOT_A_STRING(claim=name, key=error.key)
+        if problem := "".join(field_problem(one) for one in pool.extractors if one.name == error.key):
+            finding = Variant.NOT_A_VALUE(claim=name, key=error.key, problem=problem)
+        return Unplaced(Reason.SLICE_ERROR, finding, claim=name)
     names = {"key": error.key, "pool": pool.name, "driver": pool.driver}
     if error.kind in ("runtime", "cost"):
         finding = Cause.FAILED_EXTRACTOR(**names, claim=name, kind=error.kind, values=error.problem)

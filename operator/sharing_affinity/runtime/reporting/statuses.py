@@ -80,9 +80,14 @@ def extractors_healthy(failures: Sequence[Failure]) -> dict[str, Any]:
         message = "no extractor fails on a claim"
         return make_condition(reasons.EXTRACTORS_HEALTHY, True, ExtractorReason.HEALTHY, message)
     listed = ", ".join(f"{key} ({kind})" for key, kind in failures)
+    advice = (
+        "A claim may lack a field or misspell it: make the field optional, as in "
+        'parameters.?FIELD.orValue(""). Otherwise correct it'
+    )
+    if all(kind == "non-string" for _, kind in failures):
+        advice = "A claim has a value of another type than the extractor reads; its pod says what to change"
     message = (
-        f"extractors fail on claims, by key and kind of error: {listed}. A claim may lack a field or "
-        'misspell it: make the field optional, as in parameters.?FIELD.orValue(""). Otherwise correct it; '
+        f"extractors fail on claims, by key and kind of error: {listed}. {advice}; "
         "`sharing-affinity eval` shows what it makes of a claim's configuration"
     )
     return make_condition(reasons.EXTRACTORS_HEALTHY, False, ExtractorReason.EVALUATION_FAILED, message)
