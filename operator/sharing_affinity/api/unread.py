@@ -40,6 +40,11 @@ class Unread(NamedTuple):
             return f'the path begins inside the parameters, so write "{self.found}"'
         return f'did you mean "{shorten(self.found)}"?' if self.found else "check the name"
 
+    def is_slip_of_claim(self, extractor: Extractor) -> bool:
+        """Whether the key's name confirms the extractor's spelling, and the config's letters are off."""
+        wanted, found = (path.rpartition(".")[2].lower() for path in (self.wanted, self.found))
+        return wanted == extractor.name.lower() != found and is_slip(wanted, found)
+
 
 def without_version(group: str) -> str:
     """Advise on an ``apiGroup`` that was copied from an ``apiVersion``."""

@@ -21,7 +21,8 @@ def suspect(simulation: Simulation, requests: Iterable[RequestKeys]) -> Finding 
         in_scope = in_scope_configs(request.configs, request.driver, request.request)
         own = [found for config in in_scope if isinstance(found := config.parameters, dict)]
         for extractor in (one for one in request.extractors if one.name in request.extraction.missing):
-            if (found := unread(extractor, request.extractors, own)) is None:
+            found = unread(extractor, request.extractors, own)
+            if found is None or found.is_slip_of_claim(extractor):
                 continue
             if simulation.configs is None:
                 simulation.configs = configs_of([*simulation.claims.values(), *simulation.templates.values()])

@@ -76,7 +76,9 @@ def test_it_is_turned_on_and_off_under_running_pods(
     # Neither a list of extractors nor an outdated manifest removes the field.
     narrow = {"sharingAffinity": [{**SUBNET, "kind": "NICConfig"}]}
     assert extractors(site, tmp_path, narrow, "apply")[0] == 0
-    code, told = extractors(site, tmp_path, manifest(site, sharingAffinity=[SUBNET]), "apply", "--force")
+    outdated = manifest(site, sharingAffinity=[SUBNET])
+    assert "apply would refuse this" in extractors(site, tmp_path, outdated, "plan")[1]
+    code, told = extractors(site, tmp_path, outdated, "apply", "--force")
     assert (code, "has shareWithin, and the file does not" in told) == (2, True), told
     assert site.cluster.request("GET", stored)["spec"] == {**narrow, "shareWithin": "Namespace"}
 

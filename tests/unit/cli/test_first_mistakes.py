@@ -176,6 +176,13 @@ def test_the_message_of_the_pod_says_that_the_field_may_be_wrong(ask, field):
     assert "the claim is right, an administrator has to correct the field of key" in " ".join(said.split())
 
 
+def test_the_name_of_the_key_tells_whose_typo_it_is(ask):
+    answers = ask(radio.driver(radio.extractor(name="band", field="band")), work=radio.workload(bnad="uhf"))
+    assert "administrator" not in answers.explain.out + answers.simulate.out
+    answers = ask(radio.driver(radio.extractor(name="band", field="bnad")), work=radio.workload(band="uhf"))
+    assert 'did you mean "band"? (cluster administrator)' in answers.explain.out
+
+
 def test_a_number_as_default_needs_quotes(ask):
     assert (
         "must be of type string; put it in quotes" in ask(radio.driver(radio.extractor(default=1))).lint.out

@@ -33,6 +33,8 @@ async def _plan(client: Client, args: argparse.Namespace) -> int:
     wanted = _wanted(args)
     now = await _read(client, args)
     changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
+    if refusal := _refusal(now, wanted):
+        print(f"warning: apply would refuse this: {refusal}", file=sys.stderr)
     evaluator, classes = CelEvaluator(), await classes_of(client, args.driver)
     sets = {(change.before, change.after) for change in changes if change.before}
     claims = sorted(
@@ -63,17 +65,8 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
                 f"SharingAffinityDriver {args.driver} does not exist; check the file with "
                 "`sharing-affinity preflight -f`, and create it with kubectl"
             )
-        if now.by_namespace and wanted.by_namespace is False:
-            # An outdated file must not let tenants share devices again, not even with --force.
-            raise CommandError(
-                f"SharingAffinityDriver {args.driver} has shareWithin, and the file does not; add the field "
-                "to the file, or remove it from the object with kubectl"
-            )
-        if fields := wanted.other_bounds(now.declared):
-            raise CommandError(
-                f"SharingAffinityDriver {args.driver} and the file differ in {fields}, which this command "
-                "does not change; correct the file, or first change the object with kubectl"
-            )
+        if refusal := _refusal(now, wanted):
+            raise CommandError(refusal)
         changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
         of_object = [change for change in changes if now.declared and not now.pools[change.pool].metadata]
         others = [change for change in changes if change not in of_object]
@@ -96,6 +89,22 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
             _warn_of_leftovers(now)
             return FINDINGS if skipped or raced or (pending and args.wait) else GOOD
         await asyncio.sleep(PAUSE)
+
+
+def _refusal(now: Snapshot, wanted: Wanted) -> str:
+    """Say why ``apply`` takes nothing from a file, not even with ``--force``. Empty if it does."""
+    name = f"SharingAffinityDriver {wanted.driver}"
+    if now.by_namespace and wanted.by_namespace is False:  # an outdated file would let tenants share devices
+        return (
+            f"{name} has shareWithin, and the file does not; add the field to the file, or remove it from "
+            "the object with kubectl"
+        )
+    if now.declared is not None and (fields := wanted.other_bounds(now.declared)):
+        return (
+            f"{name} and the file differ in {fields}, which this command does not change; correct the file, "
+            "or first change the object with kubectl"
+        )
+    return ""
 
 
 async def _roll_out(

@@ -16,7 +16,7 @@ from sharing_affinity.rollout.pools import LivePool
 REMEDY = """\
 Do one of these:
 - let these claims end, then run this again (apply --wait TIME waits for them)
-- keep the old form beside the new one in the expression, and choose by apiVersion
+- if a new apiVersion has moved a field, read both places with an expression
 - add --force; the devices then accept no new claim until these claims have ended"""
 
 

@@ -145,7 +145,7 @@ def _lack(keys: RequestKeys) -> _Lack | None:
         hint = ": its configs are for other drivers or requests"
     elif isinstance(first := extractors[0], FieldExtractor):
         other = unread(first, keys.extractors, configs)
-        if other and other.found:
+        if other and other.found and not other.is_slip_of_claim(first):
             hint += " If" if hint else f': its config has "{shorten(other.found)}"; if'
             hint += f" the claim is right, an administrator has to correct the field of key {first.name}"
     return _Lack(f"{fields} for driver {keys.driver}{hint}", bool(hints))
