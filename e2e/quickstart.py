@@ -5,6 +5,7 @@ contexts stay as they are. This module needs only the packages of the command li
 """
 
 import argparse
+import functools
 import json
 import os
 import shlex
@@ -25,6 +26,7 @@ from e2e.errors import FAILURES, ClusterError
 from e2e.images import archives
 from e2e.locking import exclusive
 from e2e.options import Options
+from sharing_affinity.checks.doctor.pods import OURS, not_started
 
 NAME = kind.QUICK_START
 OVERLAY = archives.ROOT / "manifests/overlays/quick-start"
@@ -48,6 +50,7 @@ Start pods that need two subnets. See which NICs they share, and why one pod wai
 README.md explains the output, and how to adopt a driver. Remove the cluster with:
 
   make kind-down"""
+OUR_PODS = f"/api/v1/pods?labelSelector={OURS}"
 
 Object = dict[str, Any]
 
@@ -159,8 +162,19 @@ def _install(cluster: Cluster, built: Mapping[str, Path]) -> list[Object]:
 
 
 def _wait_healthy(cluster: Cluster, workloads: Sequence[Object]) -> None:
+    said: set[str] = set()
+
+    def has_rolled_out(namespace: str, name: str) -> bool:
+        # Pods also crash for a moment after a restart of the node, so this only tells.
+        for finding in not_started(cluster.request("GET", OUR_PODS)["items"]):
+            if finding.found not in said:
+                said.add(finding.found)
+                print(f"    {finding.found}; {finding.remedy}", flush=True)
+        status = cluster.kubectl("rollout", "status", name, f"--namespace={namespace}", "--watch=false")
+        return "successfully rolled out" in status
+
     for namespace, name in map(_identity, workloads):
-        cluster.kubectl("rollout", "status", name, f"--namespace={namespace}", "--timeout=5m", timeout=330)
+        wait_for(f"{name} has rolled out", functools.partial(has_rolled_out, namespace, name), 300, pause=2)
     slices = "/apis/resource.k8s.io/v1/resourceslices"
     wait_for("the driver has published its devices", lambda: cluster.request("GET", slices)["items"])
     doctor = [str(cluster.folder / "bin" / COMMANDS[0]), "doctor", "--wait"]

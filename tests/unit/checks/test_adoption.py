@@ -236,3 +236,15 @@ def test_a_displaced_pod_does_not_count_on_a_down_node(down):
     spare = o.node("b", taints=taints() * down), o.device_slice([o.device(fence=False)], pool="b")
     mixed = [*running("one", "A"), *running("two", "B", second=1, **TOLERANT), *running("three", "C", "eth2")]
     assert any("default/two" in line for line in wrong(*spare, *mixed)) is down
+
+
+def test_a_misspelt_key_with_a_default_is_a_warning_although_no_pod_would_wait():
+    def check(field):
+        files = (o.affinity_driver([{"name": "subnet", "field": field, "default": "A"}]),)
+        return wrong(template("a", "A"), template("b", "B"), files=files)
+
+    assert check("subnetID") == check("vlan") == []
+    assert check("subentID") == [
+        f'driver {o.DRIVER}, key subnet: no claim has the field "subentID", so all get its default => '
+        'correct the extractor or the claims; did you mean "subnetID"?'
+    ]

@@ -12,7 +12,7 @@ from typing import Any
 
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks import bounds
+from sharing_affinity.checks import bounds, optional_keys
 from sharing_affinity.checks.doctor import outages
 from sharing_affinity.checks.verdicts import OK, WRONG, Finding
 from sharing_affinity.command_errors import suggestion
@@ -43,7 +43,9 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
     for driver in [only] if only else adopted:
         findings = [*_declared(declared[driver], stored[driver])] if driver in declared else []
         if driver in declared:
-            findings += bounds.findings(engine.inventory().drivers[driver], engine.driver_pools(driver))
+            parsed = engine.inventory().drivers[driver]
+            findings += bounds.findings(parsed, engine.driver_pools(driver))
+            findings += optional_keys.findings(parsed, objects)
         table = engine.lock_table(pool_id for pool_id in engine.affinity_pools() if pool_id[0] == driver)
         if not engine.driver_pools(driver):
             hint = suggestion(driver, sorted({pool.driver for pool in engine.published()[1]}))

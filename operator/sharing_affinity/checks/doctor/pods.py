@@ -14,14 +14,14 @@ from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.kube.kinds import PODS
 
-_OURS: Final = "app.kubernetes.io/part-of=sharing-affinity"
+OURS: Final = "app.kubernetes.io/part-of=sharing-affinity"
 _NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 
 
 async def check(client: Client) -> AsyncIterator[Finding]:
     """Says nothing to a user who may not list pods, because the other checks show the outcome."""
     try:
-        listed = await client.request("GET", PODS.path, params={"labelSelector": _OURS})
+        listed = await client.request("GET", PODS.path, params={"labelSelector": OURS})
     except ApiError as error:
         if error.status != 403:
             raise
