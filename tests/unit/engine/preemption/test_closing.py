@@ -261,3 +261,20 @@ def test_an_equal_pod_takes_the_plan_over_when_its_waiter_is_deleted():
     w.end("waiter")
     w.wait(2)
     assert w.closed() == {"eth1": "twin"}
+
+
+def test_a_victims_replacement_waits_for_the_bind_and_then_closes_the_best_device(monkeypatch):
+    w, unbound = Preempting("evict", *o.equipped("node-a", "eth1", "eth2")), []
+    for name in ("web-1", "web-2", "web-3", "db-1", "db-2"):
+        w.start(name, name[0])
+    w.start("alarm", "C", 1000)
+    w.start("db-3", "d")
+    with monkeypatch.context() as patch:
+        patch.setattr(w, "bind", unbound.append)
+        for name in w.evicted:
+            w.end(name)
+        w.wait(2)
+        assert (w.devices("alarm"), w.closed()) == (["eth2"], {"eth2": "alarm"})
+    w.bind(*unbound)
+    w.wait(2)
+    assert w.closed() == {"eth2": "db-3"}

@@ -250,7 +250,8 @@ class Admission:
             for plan in self.plans.by_pod.values()
             if plan.waiter.meta.namespace == pod.meta.namespace
             and plan.waiter.key != pod.key
-            and not self._state.is_served(plan.waiter)
+            # A less important pod waits for the bind, after which it may close that device too.
+            and not (self._state.is_served(plan.waiter) and plan.priority <= pod.priority)
             and wanted.isdisjoint(plan.content.devices)
         ]
         ended: list[Plan] = []
