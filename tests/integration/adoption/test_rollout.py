@@ -149,7 +149,7 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
     # The new form alone would orphan the holder: refused. Both forms, guarded: nothing changes.
     told = rollout.run("plan", "-f", rollout.file(subnet=SUBNET), code=1)
     assert f"{rollout.site.namespace}/old-1, request nic: yields no value for subnet" in told
-    assert "choose by apiVersion" in told
+    assert "read both places with an expression" in told
     rollout.run("apply", "-f", rollout.file(subnet=BOTH), "--wait=120")
     rollout.becomes(one, "eth1", "Locked")
     # A migrated workload shares the device with one that is not.
