@@ -205,7 +205,9 @@ def _unpack(layout: Path, architecture: str, folder: Path) -> None:
     (entry,) = (one for one in index["manifests"] if one["platform"]["architecture"] == architecture)
     for layer in yaml.safe_load(read(entry["digest"]))["layers"]:
         with tarfile.open(fileobj=io.BytesIO(read(layer["digest"])), mode="r:gz") as archive:
-            archive.extractall(folder, filter="fully_trusted")
+            # The Python 3.11.2 of Debian 12 has no filters, and trusts every archive.
+            archive.extraction_filter = getattr(tarfile, "fully_trusted_filter", None)
+            archive.extractall(folder)
 
 
 def _plain_http(registry: str) -> list[str]:
