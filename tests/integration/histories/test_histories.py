@@ -16,9 +16,15 @@ from harness.real_controllers.sick.judge import RECOVERIES
 from harness.real_controllers.sick.steps import CONTEST, LOSS, STUCK, scene_of
 from harness.real_controllers.steps import SICK, WITH_BOUNDS, seeds_in
 
+from tools.run_tests import TEST_TIMEOUT
+
 pytestmark = pytest.mark.integration
 
+BATCHES = 3
+"""The short tests play at most this many. Each may take as long as another test."""
 
+
+@pytest.mark.timeout(BATCHES * TEST_TIMEOUT)
 def test_some_histories():
     if chosen := os.environ.get("HISTORY_SEEDS"):
         seeds = seeds_in(chosen)
@@ -27,7 +33,7 @@ def test_some_histories():
         # Timing decides what a batch covers. If that is too little, play another. A fault fails at once.
         served, bounds = 0, set()
         plain, bounded = with_all_flags(0), with_all_flags(WITH_BOUNDS)
-        for _ in range(3):
+        for _ in range(BATCHES):
             outcome = judged([*islice(bounded, 6), *islice(plain, 17)], at_once=23)
             served, bounds = served + outcome.served, bounds | outcome.bounds.keys()
             if served >= 2 and len(bounds) == 2:
@@ -35,10 +41,11 @@ def test_some_histories():
         pytest.fail(f"the histories exercise too little: {served} waiters served, bounds met: {bounds}")
 
 
+@pytest.mark.timeout(BATCHES * TEST_TIMEOUT)
 def test_sick_histories():
     contests, losses, stuck = map(with_scene, (CONTEST, LOSS, STUCK))
     recoveries = set()
-    for _ in range(3):
+    for _ in range(BATCHES):
         recoveries |= judged(
             [next(stuck), *islice(losses, 2), *islice(contests, 3)], at_once=6
         ).recoveries.keys()
