@@ -48,7 +48,7 @@ async def check(
     findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
     leader = await leadership.find(client, lease)
     findings += installation.operator(leader)
-    findings += await seen("pods", pods.check(client))
+    findings += await pods.check(client)
     options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("policies", policies.check(client, options))
     findings += await seen("webhook", installation.webhook(client))

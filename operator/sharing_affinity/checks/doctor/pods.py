@@ -5,7 +5,7 @@ While a rollout is stuck, the old pods go on working, so all other checks pass.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api.keys import some
@@ -16,18 +16,18 @@ from sharing_affinity.runtime.kube.kinds import PODS
 
 OURS: Final = "app.kubernetes.io/part-of=sharing-affinity"
 _NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
+_CRASHES: Final = "the container ends again and again"
 
 
-async def check(client: Client) -> AsyncIterator[Finding]:
+async def check(client: Client) -> list[Finding]:
     """Says nothing to a user who may not list pods, because the other checks show the outcome."""
     try:
         listed = await client.request("GET", PODS.path, params={"labelSelector": OURS})
     except ApiError as error:
         if error.status != 403:
             raise
-        return
-    for finding in not_started(listed.get("items") or ()):
-        yield finding
+        return []
+    return list(not_started(listed.get("items") or ()))
 
 
 def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
@@ -39,7 +39,7 @@ def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
         if problem and not pod["metadata"].get("deletionTimestamp"):
             found.setdefault((pod["metadata"]["namespace"], problem), []).append(pod["metadata"]["name"])
     for (namespace, problem), names in sorted(found.items()):
-        command = "describe pod" if problem.startswith("cannot") else "logs"
+        command = "logs" if problem == _CRASHES else "describe pod"
         remedy = f"see `kubectl -n {namespace} {command} {min(names)}`"
         yield Finding("pods", WARNING, f"{some(sorted(names))}: {problem}", remedy)
 
@@ -56,8 +56,4 @@ def _problem(container: Mapping[str, Any]) -> str:
     is_down = not container.get("ready") and (
         reason or state.get("terminated") or not container.get("started")
     )
-    return (
-        "the container ends again and again"
-        if has_failed and is_down and container["restartCount"] > 1
-        else ""
-    )
+    return _CRASHES if has_failed and is_down and container["restartCount"] > 1 else ""
