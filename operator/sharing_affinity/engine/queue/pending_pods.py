@@ -25,6 +25,8 @@ Rules:
 9. A pod can be given an earlier age (`backdate`). All turns can be held back for a moment to find that out.
 10. In its first five seconds, a new leader holds back all turns while a pod that it has found waits for an
     evaluation, for at most a second each.
+11. A pod for which a device has just been freed goes before the woken pods of its priority (`advance`).
+    Older pods that are woken again and again would otherwise take all turns of a busy operator.
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
@@ -60,6 +62,8 @@ EVALUATION: Final = 1.0
 
 Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
+Rank = tuple[int, bool, Place]
+"""The sort key of a woken group: negative priority, whether it is not advanced, and its first pod."""
 
 
 class Turn(NamedTuple):
@@ -107,6 +111,7 @@ class _Group:
     unhinted: bool = False
     yields: bool = False
     """Whether other pods may overtake during the back-off."""
+    advanced: bool = False
     told: tuple[str, str] = ("", "")
     """Reason and message that all pods of the group have."""
     times_told: int = 0
@@ -114,14 +119,18 @@ class _Group:
     amounts_until: float = float("-inf")
     """Until when the answer keeps its free amounts."""
 
-    def first(self) -> Place | None:
+    def rank(self) -> Rank | None:
         while self.order and self.members.get(self.order[0][2]) != self.order[0]:
             heapq.heappop(self.order)
-        return self.order[0] if self.order else None
+        return (self.order[0][0], not self.advanced, self.order[0]) if self.order else None
 
     @property
     def lacks_node(self) -> bool:
         return self.parking.answer is not None and self.parking.answer.reason is Reason.NO_NODE
+
+    @property
+    def may_advance(self) -> bool:
+        return self.parking.answer is not None and self.parking.patient and not (self.advanced or self.yields)
 
     def has_news(self, now: float) -> bool:
         """Whether all pods have to be told the answer: see rule 7."""
@@ -153,9 +162,9 @@ class PendingPods:
         self._group_of: dict[PodKey, _Group] = {}
         self._by_hint: dict[Hint, dict[_Group, None]] = {}
         self._woken: list[tuple[float, int, _Group]] = []
-        self._woken_order: list[tuple[Place, int, _Group]] = []
+        self._woken_order: list[tuple[Rank, int, _Group]] = []
         self._timers: list[tuple[float, int, _Group]] = []
-        self._ready: list[tuple[Place, int, _Group]] = []
+        self._ready: list[tuple[Rank, int, _Group]] = []
         self._streak = 0
         self._serial = 0
         """Breaks ties in heaps, because groups cannot be compared."""
@@ -346,6 +355,15 @@ class PendingPods:
             group.yields = True
             group.not_before += LONGEST_BACK_OFF
 
+    def advance(self, keys: Iterable[PodKey]) -> None:
+        """Wake the youngest refused one of these pods. Until its next answer, rule 11 holds for it."""
+        groups = ((key, self._group_of[key]) for key in keys if key in self._group_of)
+        refused = [key for key, group in groups if group.may_advance]
+        if refused:
+            group = self._group_of[max(refused, key=self._places.__getitem__)]
+            group.advanced, group.not_before = True, 0.0
+            self._wake(group, unhinted=False)
+
     def reasons(self) -> Counter[Reason]:
         """The number of pods by reason."""
         found: Counter[Reason] = Counter()
@@ -402,6 +420,7 @@ class PendingPods:
             group.amounts_until = now + UNHINTED
         lacked_node = group.lacks_node
         group.parking, group.stage, group.unhinted, group.yields = parking, _Stage.PARKED, False, False
+        group.advanced = False
         self.revision += lacked_node != group.lacks_node
         group.attempts = group.attempts + 1 if now - group.refused_at < CALM else 1
         group.refused_at = now
@@ -435,8 +454,8 @@ class PendingPods:
     def _back_off(self, group: _Group) -> None:
         group.stage = _Stage.WOKEN
         self._push(self._woken, group.not_before, group)
-        if not group.yields and (first := group.first()) is not None:
-            heapq.heappush(self._woken_order, (first, self._serial, group))
+        if not group.yields and (rank := group.rank()) is not None:
+            heapq.heappush(self._woken_order, (rank, self._serial, group))
             if _is_bloated(self._woken_order, self._groups):
                 latest = {one[2]: one for one in sorted(self._woken_order, key=lambda one: one[1])}
                 self._woken_order = sorted(one for one in latest.values() if one[2].members)
@@ -448,18 +467,18 @@ class PendingPods:
                 self._wake(group, unhinted=group.parking.retry_at is None or when < group.parking.retry_at)
         while self._woken and self._woken[0][0] <= now:
             group = heapq.heappop(self._woken)[2]
-            if group.stage is not _Stage.WOKEN or (first := group.first()) is None:
+            if group.stage is not _Stage.WOKEN or (rank := group.rank()) is None:
                 continue
-            while self._woken_order and self._woken_order[0][0] <= first:
+            while self._woken_order and self._woken_order[0][0] <= rank:
                 self._make_ready(heapq.heappop(self._woken_order)[2])
             self._make_ready(group)
 
     def _make_ready(self, group: _Group) -> None:
-        first = group.first()
-        if group.stage is _Stage.WOKEN and first is not None:
+        rank = group.rank()
+        if group.stage is _Stage.WOKEN and rank is not None:
             group.stage = _Stage.READY
             self._serial += 1
-            heapq.heappush(self._ready, (first, self._serial, group))
+            heapq.heappush(self._ready, (rank, self._serial, group))
 
     def _enter_group(self, key: PodKey, group: _Group) -> None:
         self._leave_group(key)
@@ -495,15 +514,15 @@ class PendingPods:
 
     def _first_ready(self) -> _Group | None:
         while self._ready:
-            place, _, group = self._ready[0]
-            first = group.first()
-            if group.stage is _Stage.READY and first == place:
+            pushed, _, group = self._ready[0]
+            rank = group.rank()
+            if group.stage is _Stage.READY and rank == pushed:
                 return group
             heapq.heappop(self._ready)
-            if group.stage is _Stage.READY and first is not None:
+            if group.stage is _Stage.READY and rank is not None:
                 # The first pod of the group has changed.
                 self._serial += 1
-                heapq.heappush(self._ready, (first, self._serial, group))
+                heapq.heappush(self._ready, (rank, self._serial, group))
         return None
 
 

@@ -2,9 +2,11 @@
 
 import pytest
 from harness import objects as o
+from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes
 
 from sharing_affinity.api.reader import format_time
+from sharing_affinity.engine import Placed
 
 BOUND = 15 * 60
 
@@ -47,6 +49,49 @@ def test_a_device_is_kept_for_a_next_pod_whose_claim_is_late(late, winner):
     world.show(o.claim("web-1", "b"))
     world.wait(2)
     assert [name for name in ("web-1", "rival") if world.devices(name)] == [winner]
+
+
+def replaced_beside(*priorities):
+    """Older pods wait. The next pod of a Deployment was refused, and its old pod has just gone."""
+    world = Rolling()
+    world.declare("Deployment", replicas=1, strategy=rolling(0, 1))
+    assert world.replica("web-0", "a", slots="4")
+    for number, priority in enumerate(priorities):
+        assert not world.start(f"rival-{number}", f"r{number}", priority)
+    world.terminate("web-0")
+    assert not world.replica("web-1", "b")
+    world.release("web-0")
+    return world
+
+
+def test_a_next_pod_gets_its_turn_while_older_pods_keep_the_operator_busy():
+    world, tried = replaced_beside(*[0] * 8), []
+    for number in range(4):
+        world.now += 0.5
+        world.show(o.node("n1", labels={"changed": str(number)}))
+        decided = world.engine.work(world.now, world.new_uuid, iter([True, False]).__next__)
+        tried += [(one.pod[1], isinstance(one.decision, Placed)) for one in decided]
+    assert ("web-1", True) in tried
+
+
+def test_a_pod_of_higher_priority_has_its_turn_before_a_next_pod():
+    world = replaced_beside(0, 10)
+    world.run()
+    assert [name for name in ("rival-0", "rival-1", "web-1") if world.devices(name)] == ["rival-1"]
+
+
+def test_a_next_pod_that_is_refused_again_overtakes_nobody_later():
+    world = Rolling(*nodes("n1", "n2"))
+    assert world.start("other", "o", slots="4")
+    world.declare("Deployment", replicas=2, strategy=rolling(0, 1))
+    assert world.replica("web-0", "a", slots="4")
+    assert not world.start("rival", "r")
+    assert not any(world.replica(name, "a", slots="4") for name in ("web-1", "web-2"))
+    world.end("web-0")
+    assert world.devices("web-1")
+    world.end("other")
+    world.wait(2)
+    assert world.devices("rival")
 
 
 def test_a_pod_that_outlasts_its_grace_period_is_no_progress():

@@ -300,6 +300,9 @@ class Restarts:
                     concerned.update(one.owner for one in _kept_on(self._table, device))
         for owner in concerned & self._progress.keys():
             self._progress[owner].note(pod.meta.uid, overdue, now)
+            if overdue <= now:
+                pods = state.workload_objects.pods_of(owner)
+                state.pending.advance(p.key for p in pods if not p.node_name and not state.is_served(p))
 
     def _reserve(self, pod: Pod, workload: Ref, device: DeviceId, now: float) -> KeptDevice:
         state = self._state
