@@ -40,7 +40,7 @@ def main() -> int:
         return code
     if not given:
         print("With your own manifests: make try FILE=manifests.yaml")
-    print("On a real cluster: make demo")
+    print("On a real cluster: make kind-up, or make demo")
     return 0
 
 

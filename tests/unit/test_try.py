@@ -28,7 +28,7 @@ def test_the_example_shows_who_shares_and_who_waits_and_why(attempt):
     assert (code, errors) == (0, "")
     assert len(re.findall(r"inference-\S+ +node-b/fpga-0", output)) == 2
     assert re.search(r"video-1 .*locked to other values", output)
-    assert output.endswith("make demo\n")
+    assert output.endswith("make kind-up, or make demo\n")
 
 
 def test_make_passes_on_a_path_with_a_blank_and_a_quote(tmp_path):
