@@ -98,3 +98,18 @@ def test_nothing_is_owed_while_a_crowd_of_pods_waits_for_its_turn(monkeypatch):
     assert world.engine.judge_rollouts_at() == inf
     world.engine.work(world.now, world.new_uuid)
     assert world.engine.judge_rollouts_at() <= world.now
+
+
+def test_remedies_are_owed_again_when_a_waiting_neighbour_loses_its_kept_shares():
+    world = Rolling(*nodes("n1", "n2", slots="3"))
+    for name, node, replicas in (("web", "n1", 3), ("api", "n2", 1), ("db", "n2", 2)):
+        world.declare("Deployment", name, replicas=replicas, strategy=rolling(1, 0))
+        assert all(world.replica(f"{name}-{number}", "a", node=node) for number in range(replicas))
+    world.end("db-0")
+    world.end("db-1")
+    assert not any(world.replica(f"{name}-new", name) for name in ("api", "web", "db"))
+    assert remedies(world)[0] == "add 3 clean device(s)"
+    for _ in range(32):
+        world.engine.plan(world.now, lambda: False)
+        without_spare_time(world, 1)
+    assert world.answers["web-new"].stall.advice.startswith("add 2 clean device(s)")

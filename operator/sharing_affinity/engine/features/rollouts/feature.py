@@ -21,7 +21,8 @@ from sharing_affinity.engine.workloads.objects import service_of
 class Rollouts(Feature):
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._backlog = Backlog(state)
-        self.restarts, self.stalls = Restarts(state), Stalls(state, placer)
+        self.stalls = Stalls(state, placer)
+        self.restarts = Restarts(state, self.stalls.expired)
         self.costs = Costs(state)
         self._job_owners, self._watching_since = state.workload_objects.job_owners, inf
 

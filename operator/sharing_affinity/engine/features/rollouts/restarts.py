@@ -22,7 +22,7 @@ pods are still ending (:mod:`backlog`).
 from __future__ import annotations
 
 import weakref
-from collections.abc import Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Final, NamedTuple
@@ -169,8 +169,10 @@ class KeptDevice(Reservation):
 
 
 class Restarts:
-    def __init__(self, state: ClusterState) -> None:
-        self._state, self._table = state, state.reservations
+    """``expired`` is called with the workload of each reservation whose time is over."""
+
+    def __init__(self, state: ClusterState, expired: Callable[[Ref], None]) -> None:
+        self._state, self._table, self._expired = state, state.reservations, expired
         self.by_workload: dict[Ref, dict[DeviceId, KeptDevice]] = {}
         self._progress: dict[Ref, Progress] = {}
         self._swept_at = -inf
@@ -354,7 +356,9 @@ class Restarts:
         if self._state.down_nodes:
             self._forget_down_nodes(now)
         self._follow_neighbours(now)
-        self._release([kept for kept in self._all() if kept.is_over(now)])
+        self._release(over := [kept for kept in self._all() if kept.is_over(now)])
+        for workload in dict.fromkeys(kept.owner for kept in over):
+            self._expired(workload)
         self._trim(now)
 
     def _follow_neighbours(self, now: float) -> None:

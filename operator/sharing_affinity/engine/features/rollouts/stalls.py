@@ -114,11 +114,19 @@ class Stalls:
         """A pod found no node."""
         workload = None if pod.group else service_of(pod)
         if workload is not None and workload not in self._observed and self.is_concerned(workload):
-            for other, observed in self._observed.items():
-                if other.namespace == workload.namespace:  # its remedies may not count this pod yet
-                    observed.doubt()
-                    self._owe(observed.look_at)
+            self._doubt_beside(workload)  # their remedies may not count this pod yet
             self._observe(workload, now, now + SETTLE)
+
+    def expired(self, workload: Ref) -> None:
+        """Shares are no longer kept for a workload. If it waits, other remedies may have counted them."""
+        if workload in self._observed:
+            self._doubt_beside(workload)
+
+    def _doubt_beside(self, workload: Ref) -> None:
+        for other, observed in self._observed.items():
+            if other.namespace == workload.namespace and other != workload:
+                observed.doubt()
+                self._owe(observed.look_at)
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         """Withhold a finding from the moment at which a pod of its workload begins to end."""
