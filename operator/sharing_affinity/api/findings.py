@@ -842,6 +842,12 @@ class Variant(Enum):
         "allowMultipleAllocations: true; otherwise add devices, or free one",
         Actor.DRIVER,
     )
+    OTHER_UNREADY = (
+        Cause.OTHER_ROLLOUT,
+        "old pods of {workload} are in the way, and its rollout waits for {pods} unready pod(s)",
+        Cause.UNREADY_ROLLOUT.advice,
+        Actor.OWNER,
+    )
 
     def __init__(self, cause: Cause, text: str, advice: str, actor: Actor) -> None:
         self.cause, self.text, self.advice, self.actor = cause, text, advice, actor

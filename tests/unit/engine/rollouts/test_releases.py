@@ -144,6 +144,17 @@ def test_another_rollout_that_is_under_way_may_free_a_device():
     assert world.devices("web-new")
 
 
+def test_nobody_is_told_to_just_wait_for_a_rollout_whose_pods_stay_unready():
+    world = under_way()
+    world.change(("default", "api-new"), "status", conditions=[{"type": "Ready", "status": "False"}])
+    assert remedies(world) == ["wait until it has finished"]
+    world.wait(world.engine.options.grace + 20)
+    assert remedies(world) == ["if that takes too long, see `kubectl describe pod api-new`"]
+    assert world.answers["web-new"].message.startswith(
+        "old pods of Deployment api are in the way, and its rollout waits for 1 unready pod(s)"
+    )
+
+
 @pytest.mark.parametrize(("subnet", "is_named"), [("d", True), ("x", False)])
 def test_a_workload_without_old_pods_waits_for_a_rollout_to_its_own_values(subnet, is_named):
     world = Rolling(*nodes("n1", "n2", slots="1"))

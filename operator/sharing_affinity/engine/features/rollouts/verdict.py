@@ -17,7 +17,7 @@ from typing import Final
 from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.clean_devices import need_on
@@ -69,7 +69,7 @@ class Verdict:
     def find(self) -> Steps[Finding | None]:
         with suppress(Abort, NodeError):
             if self.own is not None and self.own.course is Course.GOES_ON:
-                return self._unready(self.own)
+                return self._unready(self.own, Cause.UNREADY_ROLLOUT)
             if self.own is not None and self.own.course is Course.HELD:
                 pod = min(pod.meta.name for pod in self.own.old if waits(self._state, pod))
                 return Cause.OLD_POD_WAITS(workload=self.own.title, pod=pod)
@@ -93,7 +93,9 @@ class Verdict:
                 moving = []
         if moving:
             first = yield from self._in_the_way(one for one in moving if one.course in _KNOWN)
-            return Cause.OTHER_ROLLOUT(workload=first.title) if first else None
+            if first is None:
+                return None
+            return self._unready(first, Variant.OTHER_UNREADY) or Cause.OTHER_ROLLOUT(workload=first.title)
         if own is None:
             if first := (yield from self._in_the_way(standing)):
                 name = f"{first.kind.lower()}/{first.workload.name}"
@@ -221,15 +223,15 @@ class Verdict:
 
     # --- what the workload is told without a verdict ---
 
-    def _unready(self, own: Rollout) -> Finding | None:
+    def _unready(self, rollout: Rollout, cause: Cause | Variant) -> Finding | None:
         """Name the new pods that have long had their devices, and hold the rollout back."""
-        state, old = self._state, {pod.key for pod in (*own.old, *own.ending)}
-        pods = (pod for pod in state.workload_objects.pods_of(own.workload) if pod.key not in old)
+        state, old = self._state, {pod.key for pod in (*rollout.old, *rollout.ending)}
+        pods = (pod for pod in state.workload_objects.pods_of(rollout.workload) if pod.key not in old)
         late = self._now - state.options.grace
         names = sorted(p.meta.name for p in pods if not p.ready and (parse_time(p.started) or inf) < late)
-        if not names or any(pod.key in state.reservations.by_waiter for pod in own.waiters):
+        if not names or any(pod.key in state.reservations.by_waiter for pod in rollout.waiters):
             return None
-        return Cause.UNREADY_ROLLOUT(workload=own.title, pods=len(names), pod=names[0])
+        return cause(workload=rollout.title, pods=len(names), pod=names[0])
 
     def _in_the_way(self, rollouts: Iterable[Rollout]) -> Steps[Rollout | None]:
         """Find a rollout of the namespace whose old pods keep the workload out.
