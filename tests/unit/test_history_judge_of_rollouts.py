@@ -66,6 +66,29 @@ def test_old_pods_are_not_in_the_way_where_others_keep_the_lock(story, subnet, i
     assert bool(verdict(story)) == in_the_way
 
 
+@pytest.mark.parametrize(("node", "may_free_a_device"), [("n4", True), ("n3", False), ("n1", False)])
+def test_a_job_that_is_alone_on_its_device_defers_the_verdict(story, node, may_free_a_device):
+    story.refuse("web-3", ORDINARY)
+    story.show("Node", {"metadata": {"name": "n4"}, "spec": {}})
+    story.create("batch-1", "j")
+    story.pods["batch-1"]["metadata"]["ownerReferences"] = [{"kind": "Job", "uid": "batch"}]
+    story.run("batch-1", node)
+    assert bool(verdict(story)) != may_free_a_device
+
+
+@pytest.mark.parametrize(
+    ("ready", "course", "is_true"),
+    [("False", "is under way", True), ("True", "is under way", False), ("False", "cannot finish", False)],
+)
+def test_a_rollout_in_the_way_defers_the_verdict_while_its_pods_are_unready(story, ready, course, is_true):
+    story.workload("db", 1, template="new")
+    story.create("db-2", "d", "new")
+    story.run("db-2", "n4")
+    story.condition("db-2", "Ready", status=ready)
+    story.refuse("web-3", f"old pods of Deployment db are in the way, and its rollout {course}. {ORDINARY}")
+    assert ("the rollout of web" in verdict(story)) != is_true
+
+
 def break_image(story):
     containers = [{"name": "main", "image": "broken1"}]
     story.workload("web", 2, template="new", pod={"containers": containers})

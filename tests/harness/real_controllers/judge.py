@@ -13,6 +13,7 @@ from harness.real_controllers.record import (
     devices_of,
     ends,
     image_of,
+    is_of_job,
     name_of,
     node_of,
     overlap,
@@ -22,6 +23,7 @@ from harness.real_controllers.record import (
     subnet_of,
     uid_of,
 )
+from harness.real_controllers.rollouts.remedies import given_up_in, in_the_way_in
 from harness.real_controllers.steps import BROKEN
 
 STAYS_PENDING = 40
@@ -171,10 +173,29 @@ def _unexplained(record, workload):
     if not messages:
         return "has not finished, and no pending pod has the operator's condition"
     new = [pod for pod in pending if not progress.is_old(pod, workload)]
-    blocked = any(progress.old_pods_are_in_the_way(record, pod, workload) for pod in new)
+    hopeless = (pod for pod in new if not (_awaits_a_job(record, pod) or _awaits_unready_pods(record, pod)))
+    blocked = any(progress.old_pods_are_in_the_way(record, pod, workload) for pod in hopeless)
     if blocked and not any(progress.names_rollout(message, workload) for message in messages):
         return f"waits for its own old pods, but the condition says: {messages[0]}"
     return ""
+
+
+def _awaits_a_job(record, pod):
+    """Tell whether only running Jobs lock a node against a pod. Their end may let its rollout finish."""
+    others = [one for one in record.before("Pod") if record.setting(one) != record.setting(pod)]
+    others = [one for one in others if node_of(one) in progress.allowed_nodes(record, pod) and not ends(one)]
+    return bool(set(map(node_of, others)) - {node_of(one) for one in others if not is_of_job(one)})
+
+
+def _awaits_unready_pods(record, pod):
+    """Tell whether a pod is told of a rollout in its way that would go on if its new pods became ready."""
+    message, nodes = progress.refusal_of(pod), progress.allowed_nodes(record, pod)
+    for app in () if given_up_in(message) else filter(record.workload, in_the_way_in(message)):
+        old = progress.old_pods(record, app)
+        unready = [one for one in record.pods(app) if runs(one) and not condition(one, "Ready")]
+        if nodes.intersection(map(node_of, old)) and any(one not in old for one in unready):
+            return True
+    return False
 
 
 def _replacements(record, move):

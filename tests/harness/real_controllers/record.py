@@ -162,6 +162,10 @@ def is_of_daemon_set(pod):
     return pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet"
 
 
+def is_of_job(pod):
+    return pod["metadata"]["ownerReferences"][0]["kind"] == "Job"
+
+
 def is_ask_pod(placeholder):
     return placeholder["metadata"]["labels"]["sharingaffinity.dev/placeholder"] == "ask"
 
