@@ -31,6 +31,7 @@ from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine.features.rollouts.course import waits
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import RECHECK, View
@@ -304,7 +305,7 @@ class Restarts:
             self._progress[owner].note(pod.meta.uid, overdue, now)
             if overdue <= now:
                 pods = state.workload_objects.pods_of(owner)
-                state.pending.advance(p.key for p in pods if not p.node_name and not state.is_served(p))
+                state.pending.advance(one.key for one in pods if waits(state, one))
 
     def _reserve(self, pod: Pod, workload: Ref, device: DeviceId, now: float) -> KeptDevice:
         state = self._state
