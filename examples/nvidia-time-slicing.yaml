@@ -22,7 +22,9 @@ spec:
           parameters.sharing.strategy,
           parameters.sharing.strategy == "MPS"
             ? parameters.sharing.?mpsConfig.orValue({})
-            : parameters.sharing.?timeSlicingConfig.?interval.orValue("Default")])
+            : parameters.sharing.?timeSlicingConfig.orValue(null) == null
+              ? "Default"
+              : string(parameters.sharing.timeSlicingConfig.interval)])
     - name: mig
       apiGroup: resource.nvidia.com
       kind: MigDeviceConfig

@@ -185,6 +185,20 @@ def test_nvidia_claims_share_as_the_driver_decides(cli, case):
     assert (share(cli, NVIDIA, one, other), share(cli, NVIDIA, other, one)) == (accepted, accepted)
 
 
+@pytest.mark.parametrize("recipe", [NVIDIA, ALIGNED])
+@pytest.mark.parametrize("incomplete", ["{}", "interval: null"])
+def test_a_pod_with_an_incomplete_config_waits(cli, recipe, incomplete):
+    kinds = ("SharingAffinityDriver", "DeviceClass", "Node", "ResourceSlice", "ResourceClaimTemplate", "Pod")
+    text = yaml.safe_dump_all(recipes.objects(recipe, *kinds)).replace("interval: Long", incomplete)
+
+    pods = cli.answer("simulate", "-f", cli.file(*yaml.safe_load_all(text)))["pods"]
+
+    found = {pod["name"]: pod for pod in pods}
+    assert found["inference-1"]["node"]
+    assert found["training"]["node"] is None
+    assert "key gpu failed" in found["training"]["message"]
+
+
 @pytest.mark.parametrize("kind", [gpu, mig])
 def test_mps_settings_are_compared_field_by_field(cli, kind):
     """As the driver compares them. Later, it refuses every MPS claim on a shareable device."""
