@@ -37,6 +37,8 @@ def output_dir(component: Component) -> Path:
         digest.update(json.dumps(component.tags).encode())
     if component.moved:
         digest.update(json.dumps(component.moved).encode())
+    if component.cgo:
+        digest.update(b"cgo")
     digest.update("".join(recipe.compiler_flags()).encode())
     name = f"{component.name}-{component.version}-{versions.go_architecture()}-{digest.hexdigest()[:12]}"
     return paths.cache_dir() / "bin" / name
@@ -93,7 +95,7 @@ def _build(component: Component, target: Path) -> None:
     partial.mkdir()
     try:
         go = toolchain.find_go(component.module)
-        environment = toolchain.environment(go)
+        environment = {**toolchain.environment(go), "CGO_ENABLED": str(int(component.cgo))}
         packages = _tools(go, component, environment)
         title = f"{component.name} {component.version}"
         print(f"building {title} into {target}", flush=True)

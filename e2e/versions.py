@@ -29,6 +29,7 @@ class Component:
     `sources` are files of a module that is ours, whose own main package is built instead of tools; `tags`
     are build constraints. `programs` selects tools by file name; components that differ only in that share a
     folder. `moved` maps import paths in `sources` to the paths that this module's dependencies have.
+    With `cgo`, the build needs a C compiler, and the binaries are not static.
     """
 
     name: str
@@ -40,6 +41,7 @@ class Component:
     tags: tuple[str, ...] = ()
     programs: tuple[str, ...] = ()
     moved: tuple[tuple[str, str], ...] = ()
+    cgo: bool = False
 
 
 def _kubernetes(version: str) -> Component:
@@ -99,6 +101,10 @@ DRANET = Component("dranet", GO_MODULES / "dranet", "1.5.0")
 KUEUE = Component("kueue", GO_MODULES / "kueue", "0.17.8")
 # Only long tests need Argo Rollouts. It has the libraries of 1.36, so that it shares Go's cache with them.
 ARGO_ROLLOUTS = Component("argo-rollouts", GO_MODULES / "argo-rollouts", "1.10.0")
+# Two released drivers that share devices, for long tests. Start them only through `harness.released_drivers`.
+NVIDIA_DRIVER = Component("nvidia", GO_MODULES / "nvidia", "0.5.0", cgo=True)
+# It does not compile with the libraries of 1.37, so it has those of 1.36.
+CPU_DRIVER = Component("dra-driver-cpu", GO_MODULES / "dra-driver-cpu", "0.2.0")
 KIND = Component("kind", GO_MODULES / "kind", "0.33.0")
 # The release's binaries and their SHA-256; its node images. The release has no image of the patch versions
 # above, and none of 1.38.

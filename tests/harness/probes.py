@@ -40,6 +40,11 @@ def no_go() -> str | None:
     return None
 
 
+def no_c_compiler() -> str | None:
+    """NVIDIA's driver needs cgo, and the stand-in for its GPUs is a C library."""
+    return None if shutil.which("cc") else "no cc on PATH"
+
+
 def no_ipv6() -> str | None:
     """Containers often have IPv6 turned off."""
     try:

@@ -27,7 +27,9 @@ def prepare(stages: set[str]) -> None:
         build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
     if "long" in stages:
         build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER, versions.KUEUE)
-        build.ensure(versions.ARGO_ROLLOUTS)
+        build.ensure(versions.ARGO_ROLLOUTS, versions.CPU_DRIVER)
+        if probes.no_c_compiler() is None:
+            build.ensure(versions.NVIDIA_DRIVER)
     if local_nodes or "long" in stages:
         build.ensure(versions.DRANET)
     if local_nodes or "integration" in stages:

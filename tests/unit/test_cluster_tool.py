@@ -196,7 +196,7 @@ def test_the_stages_of_ci_build_neither_kubernetes_1_38_nor_karpenter(monkeypatc
     built = []
     monkeypatch.setattr(build, "ensure", lambda *components: built.extend(components) or [])
     monkeypatch.setattr(subprocess, "run", lambda command, check: main(command[3:]))
-    for name in ("no_go", "no_control_plane"):
+    for name in ("no_go", "no_control_plane", "no_c_compiler"):
         monkeypatch.setattr(probes, name, lambda: None)
     monkeypatch.setattr(probe, "missing", list)
     monkeypatch.setattr(helm, "program", lambda: None)
@@ -204,9 +204,10 @@ def test_the_stages_of_ci_build_neither_kubernetes_1_38_nor_karpenter(monkeypatc
     programs.prepare({"differential", "integration", "faults"})
     assert {"kubernetes-1.36", "kubernetes-1.37", "oracle", "cni"} <= {one.name for one in built}
     assert max(versions.go_needed(one.module) for one in built) < (1, 27)
-    assert versions.KARPENTER not in built
+    only_long = {versions.KARPENTER, versions.NVIDIA_DRIVER, versions.CPU_DRIVER}
+    assert only_long.isdisjoint(built)
     programs.prepare({"long"})
-    assert versions.KARPENTER in built
+    assert only_long <= set(built)
 
 
 def test_unknown_kubernetes_names_the_known() -> None:
