@@ -227,7 +227,7 @@ def _earlier_pods(resource: str, users: Sequence[Pod]) -> Iterator[Finding]:
             f"pods {some(waiting)} wait with {resource} unconverted, and get no device of an adopted driver"
         )
         yield Finding(CHECK, WRONG, found, "recreate them once the class has the label")
-    if running := sorted("/".join(pod.key) for pod in users if pod.node_name):
+    if running := sorted("/".join(pod.key) for pod in users if pod.node_name and pod.phase != "Pending"):
         yield Finding(CHECK, OK, f"pods {some(running)} keep running with {resource}; new pods are converted")
 
 

@@ -120,6 +120,9 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         return spread
     if not closing or mode != LockPreemption.OFF or _is_one_exclusive(state, closing.devices):
         return None
+    held = ((device[0], state.ledger.occupancy(device)) for device in closing.devices)
+    if all(one.shared and (driver, one.keys) in planner.locks for driver, one in held):
+        return None  # the pod matches these locks, and lacks only capacity
     return Cause.COULD_CLOSE(device=_first(closing)).lasts(
         stay_held(state, pod, closing.devices, planner.locks)
     )
