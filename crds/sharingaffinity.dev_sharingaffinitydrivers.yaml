@@ -156,8 +156,10 @@ spec:
                     type: object
                     required: [name]
                     x-kubernetes-validations:
-                      - rule: has(self.field) != has(self.expression)
-                        message: exactly one of field and expression must be set
+                      - rule: "[has(self.field), has(self.expression), has(self.podLabel)].exists_one(set, set)"
+                        message: exactly one of field, expression and podLabel must be set
+                      - rule: "!has(self.podLabel) || !(has(self.apiGroup) || has(self.kind))"
+                        message: podLabel reads no config, so leave out apiGroup and kind
                     properties:
                       name:
                         description: The affinity key; unique within the list.
@@ -182,7 +184,7 @@ spec:
                         description: |-
                           The field of the configuration's parameters that has the value of the key, such as `subnet`
                           or `network.vlan`. It is a string, a number or a boolean. If it is absent, null or empty, the
-                          configuration does not set the key. Set either this or `expression`.
+                          configuration does not set the key. Set one of this, `expression` and `podLabel`.
                         type: string
                         maxLength: 1023
                         x-kubernetes-validations:
@@ -202,9 +204,20 @@ spec:
                         x-kubernetes-validations:
                           - rule: bytes(self).size() <= 10240
                             message: an expression has at most 10240 bytes of UTF-8
+                      podLabel:
+                        description: |-
+                          The label of the pod that has the value of the key, such as `example.com/tier`. The value
+                          is stored in the allocation, so changing the label of a running pod changes no lock. The
+                          driver never sees it. Any user can set any label, so this is no security boundary.
+                        type: string
+                        maxLength: 317
+                        x-kubernetes-validations:
+                          - rule: "!format.qualifiedName().validate(self).hasValue()"
+                            message: must be the key of a label, such as tier or example.com/tier, without a value
                       default:
                         description: |-
                           The value of the key if no configuration gives one: the setting that the driver then uses.
+                          With `podLabel`: the value of pods without the label, and of claims from before the key.
                           Unset: such a claim gets no device of the driver.
                         type: string
                         minLength: 1

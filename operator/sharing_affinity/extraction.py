@@ -17,6 +17,8 @@ A SharingAffinityDriver can change two of these rules. With ``default``, a key w
 With ``configPrecedence: Last``, an extractor reads only the last config of its API group and kind, where the
 claim's configs follow those of the DeviceClass. Earlier configs give neither values nor errors.
 
+A key with a ``podLabel`` reads no config. It has the value of that label, or else its default.
+
 A preferred key follows the same rules, but alone and with a cost limit of its own. Whatever would be an error
 leaves it without a value. :func:`extract` ignores preferred keys, so they never affect a lock.
 
@@ -26,7 +28,7 @@ An expression reads the config as ``parameters``, upstream's name for it, or as 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -36,8 +38,10 @@ from sharing_affinity.api import DeviceConfig, Extractor, names
 from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.config_fields import VARIABLES as VARIABLES
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
-from sharing_affinity.api.extractors import FieldExtractor
-from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten
+from sharing_affinity.api.extractors import FieldExtractor, LabelExtractor
+from sharing_affinity.api.key_inputs import in_scope_configs as in_scope_configs
+from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten, without
+from sharing_affinity.api.pod_labels import NO_LABELS, Labels
 
 _EVALUATION: Final = 250
 """Bytes of an :class:`Evaluation` beside its texts."""
@@ -267,35 +271,31 @@ def field_problem(extractor: Extractor) -> str:
     return f'field "{extractor.field}" must be a string, a number or a boolean, and in no list'
 
 
-def in_scope_configs(configs: Iterable[DeviceConfig], driver: str, request: str) -> tuple[DeviceConfig, ...]:
-    """The opaque configs that apply to ``request`` (``main`` or ``main/sub``) on a device of ``driver``, in
-    order."""
-    parent = request.partition("/")[0]
-    return tuple(
-        config
-        for config in configs
-        if config.driver == driver
-        and (not config.requests or request in config.requests or parent in config.requests)
-    )
-
-
 def extract(
-    extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], evaluator: Evaluator
+    extractors: Sequence[Extractor],
+    configs: Sequence[DeviceConfig],
+    evaluator: Evaluator,
+    labels: Labels = NO_LABELS,
 ) -> Extraction:
-    """Run ``extractors`` over ``configs`` (already in scope) and merge.
+    """Run ``extractors`` over ``configs`` (already in scope) and the ``labels`` of the pod, and merge.
 
     The outcome does not depend on the order of extractors, nor, without ``last_only``, on that of configs.
     Errors of the slice come before errors of the claim, and those before strict gating. All evaluations
     together may cost :data:`sharing_affinity.api.names.POOL_COST_BUDGET`.
     """
-    return _merge([extractor for extractor in extractors if not extractor.preferred], configs, evaluator)
+    return _merge(
+        [extractor for extractor in extractors if not extractor.preferred], configs, evaluator, labels
+    )
 
 
 def extract_preferred(
-    extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], evaluator: Evaluator
+    extractors: Sequence[Extractor],
+    configs: Sequence[DeviceConfig],
+    evaluator: Evaluator,
+    labels: Labels = NO_LABELS,
 ) -> Preferred:
     """Run each of ``extractors`` alone over ``configs`` (already in scope)."""
-    outcomes = [_merge([extractor], configs, evaluator) for extractor in extractors]
+    outcomes = [_merge([extractor], configs, evaluator, labels) for extractor in extractors]
     return Preferred(
         tuple(sorted(pair for found in outcomes if isinstance(found, Extracted) for pair in found.keys)),
         tuple(failure for found in outcomes if isinstance(found, SliceError) for failure in found.failures),
@@ -303,7 +303,7 @@ def extract_preferred(
 
 
 def _merge(
-    extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], evaluator: Evaluator
+    extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], evaluator: Evaluator, labels: Labels
 ) -> Extraction:
     slice_errors: list[tuple[str, str, str]] = []
     claim_errors: list[ClaimError] = []
@@ -311,6 +311,12 @@ def _merge(
     missing: list[str] = []
     cost = 0
     for extractor in sorted(extractors, key=lambda e: e.name):
+        if isinstance(extractor, LabelExtractor):
+            if value := extractor.value(labels):
+                keys[extractor.name] = value
+            else:
+                missing.append(extractor.name)
+            continue
         values: dict[str, set[str]] = {FROM_CLAIM: set(), FROM_CLASS: set()}
         for config, evaluation in _evaluations(extractor, configs or (NO_CONFIG,), evaluator):
             cost += evaluation.cost
@@ -351,12 +357,17 @@ def _evaluations(
             return
 
 
-def holder_keys(extraction: Extraction, recorded: KeyMap | None) -> Extraction | KeysChanged:
+def holder_keys(
+    extraction: Extraction, recorded: KeyMap | None, label_keys: Collection[str] = ()
+) -> Extraction | KeysChanged:
     """The keys of a claim that holds a device, or why they are unknown.
 
     They are extracted from the configs in its allocation with the pool's current extractors. If they differ
     from the keys recorded at its allocation, the device takes no new claim until the holder is gone.
+    ``label_keys`` are not compared: the driver never sees them, so the device has the same setting.
     """
-    if isinstance(extraction, Extracted) and recorded is not None and recorded != extraction.keys:
-        return KeysChanged(recorded, extraction.keys)
+    if isinstance(extraction, Extracted) and recorded is not None:
+        keys = without(extraction.keys, label_keys) if label_keys else extraction.keys
+        if recorded != keys:
+            return KeysChanged(recorded, keys)
     return extraction

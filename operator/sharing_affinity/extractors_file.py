@@ -7,8 +7,8 @@
         expression: parameters.subnetID
 
 The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``field``,
-``default`` and ``preferred`` in its entries, and ``configPrecedence`` beside them. Every mistake is reported
-with its line.
+``podLabel``, ``default`` and ``preferred`` in its entries, and ``configPrecedence`` beside them. Every
+mistake is reported with its line.
 """
 
 from __future__ import annotations
@@ -25,9 +25,13 @@ from sharing_affinity.api.extractors import (
     ANY,
     DEFAULT,
     LAST,
+    NO_EXPRESSION,
+    POD_LABEL,
     PRECEDENCE,
     PREFERRED,
     FieldExtractor,
+    LabelExtractor,
+    check_label,
     expression_for,
     extractor_problems,
 )
@@ -83,10 +87,10 @@ def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterato
         return
     for entry in entries.value:
         fields = _fields(entry)
-        source = "field" if of_driver and "field" in fields else "expression"
+        source = next((one for one in ("field", POD_LABEL) if of_driver and one in fields), "expression")
         if fields.keys() - set(optional) != {"name", source}:
             needed = (
-                "a name, and either a field or an expression"
+                "a name, and one of field, expression and podLabel"
                 if of_driver
                 else "the fields name and expression"
             )
@@ -101,11 +105,15 @@ def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterato
             rules = texts.get(DEFAULT, ""), precedence is not None, bool(_flag(preferred))
             name, text = texts["name"], texts[source]
             try:
-                found[_line(entry)] = (
-                    FieldExtractor(name, expression_for(text), group, kind, *rules, text)
-                    if source == "field"
-                    else Extractor(name, text, group, kind, *rules)
-                )
+                if source == POD_LABEL:
+                    check_label(text, has_type="apiGroup" in texts or "kind" in texts)
+                    found[_line(entry)] = LabelExtractor(name, NO_EXPRESSION, ANY, ANY, *rules, text)
+                elif source == "field":
+                    found[_line(entry)] = FieldExtractor(
+                        name, expression_for(text), group, kind, *rules, text
+                    )
+                else:
+                    found[_line(entry)] = Extractor(name, text, group, kind, *rules)
             except ValueError as error:
                 yield _line(fields[source]), f"{source}: {error}"
 

@@ -7,9 +7,9 @@ holder, and releasing a claim twice has no further effect.
 A device is Unreconstructable if the keys of a holder are unknown, or if its holders have different keys. A
 result with admin access is no holder.
 
-Holders that differ only in their namespace shared the device before ``shareWithin`` was set, which is no
-fault. Their device is Locked, with a namespace that no claim has. So no claim joins until one namespace is
-left.
+Holders that differ only in their namespace or in keys from pod labels shared the device before that key was
+added. This is no fault, because the driver sees neither. Their device is Locked, with a value that no claim
+has. So no claim joins until one value is left.
 
 `allocator/search.py` refuses devices that are locked to other keys.
 """
@@ -22,13 +22,13 @@ from enum import StrEnum
 from typing import Final
 
 from sharing_affinity.api import KeyMap, Quantity, capacity_names
-from sharing_affinity.api.keys import NAMESPACE_KEY, with_namespace, without_namespace
+from sharing_affinity.api.keys import NAMESPACE_KEY, without
 
 DeviceId = tuple[str, str, str]
 """Driver, pool and device name."""
 
 _SEVERAL: Final = "(several)"
-"""In place of the namespace in a lock. It is no valid name of a namespace."""
+"""In place of a value in a lock. It is no valid name of a namespace, and no valid value of a label."""
 
 
 class LockState(StrEnum):
@@ -55,6 +55,13 @@ class Hold:
     doubt: str = ""
     preferred: KeyMap = ()
     """The claim's values of preferred keys. They are no part of the lock."""
+    label_keys: tuple[str, ...] = ()
+    """The names of the keys that are read from pod labels."""
+
+    @property
+    def config_keys(self) -> KeyMap:
+        """The keys that the driver sees."""
+        return without(self.keys or (), (NAMESPACE_KEY, *self.label_keys))
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +80,11 @@ class Occupancy:
     def spans_namespaces(self) -> bool:
         """Whether only their namespaces keep the holders from having equal keys."""
         return (NAMESPACE_KEY, _SEVERAL) in self.keys
+
+    @property
+    def several(self) -> list[str]:
+        """The keys for which the holders have several values, although the device is Locked."""
+        return [name for name, value in self.keys if value == _SEVERAL]
 
     def preferred(self) -> set[tuple[str, str]]:
         """The preferred keys of all holders, with their values."""
@@ -94,8 +106,8 @@ def derive(holds: Iterable[Hold], driver: str = "") -> Occupancy:
         state, doubt = LockState.UNRECONSTRUCTABLE, min(doubts)
     elif len(maps) > 1:
         state, doubt = LockState.UNRECONSTRUCTABLE, "its holders yield different keys"
-        if len(settings := {without_namespace(one or ()) for one in maps}) == 1:
-            state, keys, doubt = LockState.LOCKED, with_namespace(settings.pop(), _SEVERAL), ""
+        if len({hold.config_keys for hold in holders}) == 1:
+            state, keys, doubt = LockState.LOCKED, _joined([dict(one or ()) for one in maps]), ""
     else:
         state, keys, doubt = LockState.LOCKED, maps.pop() or (), ""
     return Occupancy(
@@ -107,6 +119,11 @@ def derive(holds: Iterable[Hold], driver: str = "") -> Occupancy:
         shared=any(hold.share_id for hold in holders),
         consumed=_consumed(holders, driver),
     )
+
+
+def _joined(maps: list[dict[str, str]]) -> KeyMap:
+    values = {name: {keys.get(name, _SEVERAL) for keys in maps} for name in sorted(set().union(*maps))}
+    return tuple((name, _SEVERAL if len(found) > 1 else found.pop()) for name, found in values.items())
 
 
 def _consumed(holders: tuple[Hold, ...], driver: str) -> dict[str, Quantity]:

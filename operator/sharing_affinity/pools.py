@@ -15,7 +15,7 @@ If a driver publishes no extractors, a SharingAffinityDriver declares them for a
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from kubernetes_cel import CompileError, Environment
@@ -31,6 +31,7 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.bounds import AcceptedValues
 from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.lenient import lenient_slices
@@ -107,6 +108,8 @@ class Pool:
     """What has to happen, if :data:`REMEDIES` does not say it."""
     wrong_driver: bool = False
     """The pool cannot be used because of a mistake in the SharingAffinityDriver."""
+    label_keys: Mapping[str, str] = field(default_factory=dict)
+    """The keys of the lock that are read from pod labels, each with its label."""
 
     @property
     def id(self) -> PoolId:
@@ -306,6 +309,7 @@ def validate(
         shareable=any(entry.device.allow_multiple for entry in facts.devices),
         remedy=verdict.remedy,
         wrong_driver=verdict.wrong_driver,
+        label_keys=label_keys(facts.extractors),
     )
 
 

@@ -148,6 +148,7 @@ spec:
                     default:
                       description: |-
                         The value of the key if no configuration gives one: the setting that the driver then uses.
+                        With `podLabel`: the value of pods without the label, and of claims from before the key.
                         Unset: such a claim gets no device of the driver.
                       maxLength: 1024
                       minLength: 1
@@ -168,7 +169,7 @@ spec:
                       description: |-
                         The field of the configuration's parameters that has the value of the key, such as `subnet`
                         or `network.vlan`. It is a string, a number or a boolean. If it is absent, null or empty, the
-                        configuration does not set the key. Set either this or `expression`.
+                        configuration does not set the key. Set one of this, `expression` and `podLabel`.
                       maxLength: 1023
                       type: string
                       x-kubernetes-validations:
@@ -185,6 +186,16 @@ spec:
                       minLength: 1
                       pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?$
                       type: string
+                    podLabel:
+                      description: |-
+                        The label of the pod that has the value of the key, such as `example.com/tier`. The value
+                        is stored in the allocation, so changing the label of a running pod changes no lock. The
+                        driver never sees it. Any user can set any label, so this is no security boundary.
+                      maxLength: 317
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be the key of a label, such as tier or example.com/tier, without a value
+                        rule: '!format.qualifiedName().validate(self).hasValue()'
                     preferred:
                       description: |-
                         If true, the key only orders devices: those whose holders have the claim's value come first.
@@ -194,8 +205,10 @@ spec:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: exactly one of field and expression must be set
-                    rule: has(self.field) != has(self.expression)
+                  - message: exactly one of field, expression and podLabel must be set
+                    rule: '[has(self.field), has(self.expression), has(self.podLabel)].exists_one(set, set)'
+                  - message: podLabel reads no config, so leave out apiGroup and kind
+                    rule: '!has(self.podLabel) || !(has(self.apiGroup) || has(self.kind))'
                 maxItems: 8
                 type: array
                 x-kubernetes-list-map-keys:

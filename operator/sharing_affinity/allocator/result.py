@@ -4,6 +4,9 @@ Configs and node selectors are those of kube-scheduler: first the configs of the
 the names of its requests; then the configs of the claim that apply to a chosen request. A list that would
 name every request is left out, because an empty list means all. An allocation of devices of one node selects
 that node by name. Without that, the API server does not let the driver of the node write the device status.
+
+The labels of the pod come last (:mod:`sharing_affinity.api.pod_labels`). A config of a claim or class that
+looks like them is left out.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from sharing_affinity.allocator.model import Chosen, Leaf
-from sharing_affinity.api import Claim, DeviceConfig, quantity
+from sharing_affinity.api import Claim, DeviceConfig, names, pod_labels, quantity
 from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.selectors import NodeSelector, Requirement
 
@@ -24,10 +27,13 @@ def allocation(
     node: str,
     timestamp: str,
     new_uuid: Callable[[], str],
+    labels: pod_labels.Labels = pod_labels.NO_LABELS,
 ) -> dict[str, Any]:
     """Return the allocation of a claim. ``selected`` is the chosen alternative of each request."""
     devices: dict[str, Any] = {"results": [_result(c, new_uuid) for c in chosen]}
     configs = _configs(claim, selected)
+    if labels:
+        configs.append(pod_labels.entry(labels))
     if configs:
         devices["config"] = configs
     result: dict[str, Any] = {"devices": devices}
@@ -76,7 +82,7 @@ def scoped_configs(claim: Claim, selected: Sequence[Leaf]) -> tuple[DeviceConfig
         named = [_names(config.requests, leaf.name) for leaf in selected] if config.requests else [True]
         if any(named):
             scoped.append(_scoped(config, FROM_CLAIM, () if all(named) else config.requests))
-    return tuple(scoped)
+    return tuple([config for config in scoped if config.driver != names.GROUP])
 
 
 def _scoped(config: DeviceConfig, source: str, requests: tuple[str, ...]) -> DeviceConfig:

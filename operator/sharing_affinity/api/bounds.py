@@ -41,8 +41,10 @@ class AcceptedValues:
 
     by_key: Mapping[str, Sequence[str]] = field(hash=False)
 
-    def refusal(self, keys: KeyMap, driver: str, request: str) -> Finding | None:
-        """Find a value of a request that is not accepted."""
+    def refusal(
+        self, keys: KeyMap, driver: str, request: str, label_keys: Mapping[str, str] | None = None
+    ) -> Finding | None:
+        """Find a value of a request that is not accepted. ``label_keys`` has the labels that keys read."""
         for key, value in keys:
             if (accepted := self.by_key.get(key)) is None:
                 continue
@@ -50,6 +52,9 @@ class AcceptedValues:
                 names = {"request": request, "key": key, "driver": driver}
                 own = f"claim has {key}={shorten(value)}"
                 names["accepted"] = _around(accepted, index)
+                if label_keys and key in label_keys:
+                    own = f"pod has {key}={shorten(value)}"
+                    return Variant.LABEL_NOT_ACCEPTED(**names, label=label_keys[key], values=own)
                 # Events name no value of a claim, so the nearest accepted one points to a typo.
                 if meant := next((one for one in _near(accepted, index) if is_slip(value, one)), ""):
                     return Variant.MISSPELT_VALUE(**names, meant=shorten(meant), values=own)

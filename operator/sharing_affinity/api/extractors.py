@@ -7,7 +7,8 @@ of the KEP has neither field: there the expression tells configs apart.
 
 A SharingAffinityDriver describes a driver that was written without sharing affinity. So it can also say what
 the driver does without a config (``default``), and with several (``configPrecedence``). With
-``preferred``, a key only orders devices. It can name a ``field`` in place of an ``expression``.
+``preferred``, a key only orders devices. It can name a ``field`` or a ``podLabel`` in place of an
+``expression``.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from sharing_affinity.api.reader import Reader
 ANY: Final = "*"
 FIELDS: Final = ("name", "apiGroup", "kind", "expression")
 FIELD: Final = "field"
+POD_LABEL: Final = "podLabel"
 DEFAULT: Final = "default"
 PRECEDENCE: Final = "configPrecedence"
 PREFERRED: Final = "preferred"
@@ -38,7 +40,12 @@ _NAME = re.compile(r"([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9_]([-A-Za-z0-9_
 _GROUP = re.compile(r"\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 _PATH = re.compile(r"[-A-Za-z0-9_/]{1,63}(\.[-A-Za-z0-9_/]{1,63}){0,15}")
 _IDENTIFIER = re.compile(r"(?!(in|true|false|null)$)[A-Za-z_][A-Za-z0-9_]*")
-FIELD_OR_EXPRESSION: Final = "exactly one of field and expression must be set"
+_LABEL = re.compile(
+    r"((?=[^/]{1,253}/)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?"
+    r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
+)
+FIELD_OR_EXPRESSION: Final = "exactly one of field, expression and podLabel must be set"
+NO_EXPRESSION: Final = '""'
 FIELD_FORM: Final = (
     "must be the name of a field in the parameters, such as subnet, or up to 16 names with dots between "
     "them, such as network.vlan; for anything else, write an expression"
@@ -89,6 +96,39 @@ class FieldExtractor(Extractor):
         )
 
 
+@dataclass(frozen=True, slots=True)
+class LabelExtractor(Extractor):
+    """An extractor that was written with a ``podLabel``. It reads no config, so its expression is ``""``."""
+
+    label: str = ""
+
+    def reads(self, parameters: Mapping[str, Any]) -> bool:
+        return False
+
+    def value(self, labels: Mapping[str, str]) -> str:
+        """Return the value of the key for a pod with these labels. Empty: it has none."""
+        return labels.get(self.label) or self.default
+
+    def as_json(self) -> dict[str, Any]:
+        return dict(
+            (POD_LABEL, self.label) if name == "expression" else (name, value)
+            for name, value in Extractor.as_json(self).items()
+        )
+
+
+def check_label(label: str, *, has_type: bool) -> None:
+    """Raise `ValueError` if a ``podLabel`` is not valid. ``has_type``: it has an apiGroup or a kind."""
+    if has_type:
+        raise ValueError("reads no config, so leave out apiGroup and kind")
+    if not _LABEL.fullmatch(label):
+        raise ValueError("must be the key of a label, such as tier or example.com/tier, without a value")
+
+
+def label_keys(extractors: Iterable[Extractor]) -> dict[str, str]:
+    """Return the keys that are read from pod labels, each with its label."""
+    return {one.name: one.label for one in extractors if isinstance(one, LabelExtractor)}
+
+
 def expression_for(field: str) -> str:
     """Return the expression that a ``field`` stands for. Raises `ValueError` if it is no path of names.
 
@@ -121,7 +161,7 @@ def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extrac
         unsupported.append(f"{spec.at(PRECEDENCE)}: {precedence}")
     return tuple(
         replace(
-            _read(entry, unsupported, FIELD, DEFAULT, PREFERRED),
+            _read(entry, unsupported, FIELD, POD_LABEL, DEFAULT, PREFERRED),
             default=entry.text(DEFAULT),
             last_only=precedence == LAST,
             preferred=entry.flag(PREFERRED),
@@ -134,8 +174,14 @@ def _read(entry: Reader, unsupported: list[str], *more_fields: str) -> Extractor
     unsupported.extend(entry.unknown(*FIELDS, *more_fields))
     name = sys.intern(entry.text("name", None))
     group, kind = sys.intern(entry.text("apiGroup") or ANY), sys.intern(entry.text("kind") or ANY)
-    if FIELD in more_fields and entry.has(FIELD) == entry.has("expression"):
+    if more_fields and sum(map(entry.has, (FIELD, "expression", POD_LABEL))) != 1:
         raise entry.fail("", FIELD_OR_EXPRESSION)
+    if more_fields and entry.has(POD_LABEL):
+        try:
+            check_label(label := entry.text(POD_LABEL), has_type=entry.has("apiGroup") or entry.has("kind"))
+        except ValueError as error:
+            raise entry.fail(POD_LABEL, str(error)) from None
+        return LabelExtractor(name, NO_EXPRESSION, label=sys.intern(label))
     if FIELD not in more_fields or not entry.has(FIELD):
         return Extractor(name, sys.intern(entry.text("expression", None)), group, kind)
     field = entry.text(FIELD, None)

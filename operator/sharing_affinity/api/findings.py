@@ -828,6 +828,31 @@ class Variant(Enum):
         Cause.NOT_ACCEPTED.advice + '; did you mean "{meant}"?',
         Actor.OWNER,
     )
+    NO_LABEL = (
+        Cause.NO_KEYS,
+        "pod has no label {labels} for sharing affinity key {keys}",
+        "add the label to the pod, or to the pod template of its workload",
+        Actor.OWNER,
+    )
+    LABEL_NOT_ACCEPTED = (
+        Cause.NOT_ACCEPTED,
+        "the value of pod label {label} (sharing affinity key {key}) is not accepted for driver {driver}",
+        "set the label of the pod or its pod template to one of these values: {accepted}",
+        Actor.OWNER,
+    )
+    LOCKED_BY_LABEL = (
+        Cause.LOCKED,
+        Cause.LOCKED.text + " (pod label {labels})",
+        Cause.LOCKED.advice,
+        Actor.NOBODY,
+    )
+    NO_ROOM_FOR_LABELS = (
+        Cause.LARGE_CONFIGS,
+        "claim {claim} and its DeviceClasses have 64 or more configs, so the allocation cannot store the "
+        "pod's labels",
+        "recreate the claim with fewer configs",
+        Actor.OWNER,
+    )
     NOT_A_VALUE = (
         Cause.NOT_A_STRING,
         "claim {claim}: {problem}",
@@ -910,7 +935,7 @@ class Finding:
 
     def lasts(self, lasting: bool) -> Finding:
         """Return the finding with advice that needs no waiting, if the pods in the way are ``lasting``."""
-        waits = self.variant is None and self.cause in _WITHOUT_WAITING
+        waits = self.cause in _WITHOUT_WAITING and (self.variant or self.cause).advice == self.cause.advice
         return replace(self, lasting=True) if lasting and waits else self
 
     @property

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from typing import Final
 
 KeyMap = tuple[tuple[str, str], ...]
@@ -24,6 +24,11 @@ def with_namespace(keys: KeyMap, namespace: str) -> KeyMap:
 def without_namespace(keys: KeyMap) -> KeyMap:
     """Return the keys of extractors alone."""
     return tuple(pair for pair in keys if pair[0] != NAMESPACE_KEY)
+
+
+def without(keys: KeyMap, names: Container[str]) -> KeyMap:
+    """Return the keys that have other names."""
+    return tuple([pair for pair in keys if pair[0] not in names])
 
 
 def render(keys: KeyMap, limit: int = 64) -> str:

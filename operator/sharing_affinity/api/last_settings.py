@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import names
 from sharing_affinity.api.config_fields import plain_field
 from sharing_affinity.api.errors import BadObject
-from sharing_affinity.api.extractors import Extractor, expanded
+from sharing_affinity.api.extractors import Extractor, LabelExtractor, expanded
 from sharing_affinity.api.keys import NAMESPACE_KEY, KeyMap, cut, key_map
 from sharing_affinity.api.reader import Reader
 
@@ -56,6 +56,8 @@ def extractors_hash(extractors: tuple[Extractor, ...]) -> str:
 
 
 def _in_one_form(extractor: Extractor) -> Extractor:
+    if isinstance(extractor, LabelExtractor):
+        return extractor
     field = plain_field(extractor.expression)
     text = f'parameters.?{field.replace(".", ".?")}.orValue("")' if field else extractor.expression
     return replace(expanded(extractor), expression=text)

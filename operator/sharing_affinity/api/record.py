@@ -3,7 +3,9 @@
 The value is a JSON object: ``{"attempt": id, "allocationTimestamp": RFC 3339 seconds, "results": [{"request",
 "driver", "pool", "device", "shareID", "keys": {name: value}}]}``. Each write has its own ``attempt``.
 ``results`` has an entry for each allocation result. ``shareID`` is empty for a device that is not shared, and
-``keys`` for a device outside affinity pools. ``keys`` are those of extractors, never the claim's namespace.
+``keys`` for a device outside affinity pools. ``keys`` are those from configs, never the claim's namespace.
+Keys from pod labels stand in ``"labelKeys"``, which a result has only if there are any. They are never
+compared, so that such a key can be added and removed while devices are in use.
 
 Before the allocation gives way to another pod, the record gets ``"releasedFrom"`` with the name of its node.
 That is empty if the devices belong to no node.
@@ -36,6 +38,7 @@ class RecordedResult:
     device: str
     share_id: str
     keys: KeyMap
+    label_keys: KeyMap = ()
 
     @property
     def identity(self) -> tuple[str, str, str, str, str]:
@@ -55,6 +58,11 @@ class Record:
         return replace(self, attempt=attempt)
 
 
+def all_keys(result: RecordedResult) -> KeyMap:
+    """Return the keys from configs and from pod labels."""
+    return tuple(sorted((*result.keys, *result.label_keys)))
+
+
 def encode(record: Record) -> str:
     """Encode a record. Equal records have equal bytes."""
     return json.dumps(
@@ -69,6 +77,7 @@ def encode(record: Record) -> str:
                     "device": r.device,
                     "shareID": r.share_id,
                     "keys": dict(r.keys),
+                    **({"labelKeys": dict(r.label_keys)} if r.label_keys else {}),
                 }
                 for r in record.results
             ],
@@ -108,15 +117,21 @@ def _decode_result(entry: Any) -> RecordedResult | None:
     request, driver, pool, device, share = (
         entry.get(name, "") for name in ("request", "driver", "pool", "device", "shareID")
     )
-    keys = entry.get("keys", {})
-    if not all(isinstance(field, str) for field in (request, driver, pool, device, share)) or not isinstance(
-        keys, dict
-    ):
+    if not all(isinstance(field, str) for field in (request, driver, pool, device, share)):
         return None
-    if not all(isinstance(k, str) and isinstance(v, str) for k, v in keys.items()):
+    keys = _decode_keys(entry.get("keys", {}))
+    of_labels = _decode_keys(entry["labelKeys"]) if "labelKeys" in entry else ()
+    if keys is None or of_labels is None:
         return None
-    pairs = tuple(sorted((shared(name), shared(value)) for name, value in keys.items()))
-    return RecordedResult(shared(request), shared(driver), shared(pool), shared(device), share, pairs)
+    return RecordedResult(
+        shared(request), shared(driver), shared(pool), shared(device), share, keys, of_labels
+    )
+
+
+def _decode_keys(keys: Any) -> KeyMap | None:
+    if not isinstance(keys, dict) or not all(isinstance(value, str) for value in keys.values()):
+        return None
+    return tuple(sorted([(shared(name), shared(value)) for name, value in keys.items()]))
 
 
 def matches(record: Record, timestamp: str, results: Sequence[tuple[str, str, str, str, str]]) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api.config_fields import VARIABLES, Path, fields_of, misspellings_of
-from sharing_affinity.api.extractors import ANY, FIELD, Extractor, FieldExtractor
+from sharing_affinity.api.extractors import ANY, FIELD, Extractor, FieldExtractor, LabelExtractor
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.spelling import is_slip, misspelt
 
@@ -56,6 +56,8 @@ def unread(extractor: Extractor, extractors: Sequence[Extractor], configs: Seque
 
     None: a config has what the extractor reads, or the key is optional and nothing looks like a typo.
     """
+    if isinstance(extractor, LabelExtractor):
+        return None
     is_needed = not (extractor.default or extractor.preferred)
     if own := [config for config in configs if extractor.reads(config)]:
         return _field(extractor, extractors, own, is_needed)

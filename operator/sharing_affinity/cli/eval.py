@@ -76,6 +76,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     from kubernetes_cel import from_json
     from sharing_affinity import extraction
+    from sharing_affinity.api.extractors import label_keys
     from sharing_affinity.manifests.documents import read_parameters, warn
     from sharing_affinity.manifests.kinds import of_interest
 
@@ -83,7 +84,9 @@ def run(args: argparse.Namespace) -> int:
     if args.stdin:
         return _lines(environment, sys.stdin.buffer, sys.stdout)
     slices = [] if args.filename is None else _slices(args.filename, args.recursive)
+    of_labels = label_keys(extractor for one in slices for extractor in one.extractors)
     if args.output == "text":
+        warn([f"key {key} is left out: it is the pod label {label}" for key, label in of_labels.items()])
         _warn_of_cost([args.expression] if args.filename is None else _expressions(slices))
     documents, value = ([], None) if args.object is None else read_parameters(args.object, args.recursive)
     if documents:
@@ -95,7 +98,9 @@ def run(args: argparse.Namespace) -> int:
         answers = [evaluate(environment, {"expression": args.expression}, value)]
     else:
         answers = []
-        for name, extractor in ((s.meta.name, e) for s in slices for e in s.extractors):
+        for name, extractor in (
+            (s.meta.name, e) for s in slices for e in s.extractors if e.name not in of_labels
+        ):
             head = {"slice": name, "key": extractor.name, "expression": extractor.expression}
             applies = not isinstance(value, dict) or extractor.reads(value)
             answers.append(answer := evaluate(environment, head, value, applies=applies))

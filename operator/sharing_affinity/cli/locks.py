@@ -184,6 +184,8 @@ def show(
         formats.table("", (("DRIVER",) if by_driver else ()) + columns, rows)
     else:
         print("no affinity pools found")
+    for driver, key, label in sorted({(one.driver, *pair) for one in wanted for pair in one.label_keys}):
+        print(formats.wrap(f"key {key} of driver {driver} is the pod label {label}", "  ", ""))
     if withdrawn := sum(device.reason == WITHDRAWN for locks in wanted for device in locks.devices):
         print(f"{withdrawn} device(s) are in use, but no longer published; their claims keep them")
     for locks in wanted:
@@ -291,6 +293,7 @@ def as_json(
         "reason": locks.reason,
         "message": locks.message,
         "keys": [name for name, _ in locks.extractors],
+        **({"podLabels": dict(locks.label_keys)} if locks.label_keys else {}),
         "devices": [
             {
                 "device": device.device,

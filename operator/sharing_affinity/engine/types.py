@@ -582,6 +582,8 @@ class PoolLocks:
     devices: tuple[DeviceLock, ...]
     extractors_hash: str = ""
     """Names the extractors of the last settings. Empty: the pool keeps none."""
+    label_keys: tuple[tuple[str, str], ...] = ()
+    """The keys that are read from pod labels, each with its label."""
 
 
 @dataclass(frozen=True, slots=True)

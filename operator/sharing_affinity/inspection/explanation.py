@@ -195,6 +195,17 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
 
 def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
     content = {"devices": pod_devices.devices(simulation, pod)}
+    if changed := simulation.engine.workloads.changed_labels(pod):
+        content["changedLabels"] = [
+            {
+                "claim": held.claim,
+                "key": held.extractor.name,
+                "podLabel": held.extractor.label,
+                "claimValue": held.value,
+                "podValue": pod.labels.get(held.extractor.label, ""),
+            }
+            for held in changed
+        ]
     if stuck := stuck_holders.of_pod(simulation, pod):
         return {**content, "finding": finding_fields(finding or stuck)}
     if failure := failed_starts.failure(simulation, pod):

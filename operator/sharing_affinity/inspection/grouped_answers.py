@@ -14,7 +14,7 @@ from sharing_affinity.inspection.explanation import explanation, is_fine
 from sharing_affinity.inspection.preemption import pod_fields
 from sharing_affinity.inspection.simulation import JSON, Simulation
 
-_COMPARED = ("reason", "message", "finding", "requests", "plan", "neverStarted")
+_COMPARED = ("reason", "message", "finding", "requests", "plan", "neverStarted", "changedLabels")
 """The fields that make answers differ. Placed pods may have different nodes and devices."""
 
 

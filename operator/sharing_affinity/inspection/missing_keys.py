@@ -10,7 +10,7 @@ from typing import Any, Final
 from sharing_affinity.api import DeviceConfig
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.config_fields import fields_of, misspellings
-from sharing_affinity.api.extractors import LAST, PRECEDENCE
+from sharing_affinity.api.extractors import LAST, POD_LABEL, PRECEDENCE
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.extraction import Extracted, RequestKeys, Unsatisfied, in_scope_configs
@@ -63,6 +63,15 @@ def lines(request: Mapping[str, Any]) -> Iterable[str]:
     """Why a request has no keys, from the output of :func:`as_json`; the first line is a heading."""
     problem = request["problem"] or f"no value for sharing affinity key {', '.join(request['missing'])}"
     yield f"claim {request['claim']}, request {request['request']}: {problem}"
+    for extractor in request["extractors"]:
+        if POD_LABEL in extractor and extractor["name"] in request["missing"]:
+            yield f"key {extractor['name']} is the label {extractor[POD_LABEL]} of the pod"
+    of_configs = [extractor for extractor in request["extractors"] if POD_LABEL not in extractor]
+    if request["problem"] or any(extractor["name"] in request["missing"] for extractor in of_configs):
+        yield from _of_configs({**request, "extractors": of_configs})
+
+
+def _of_configs(request: Mapping[str, Any]) -> Iterator[str]:
     applying = [config for config in request["configs"] if config["applies"]]
     for config in request["configs"]:
         yield f"{_place(config)} {_says(config, request)}"

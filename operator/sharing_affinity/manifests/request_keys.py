@@ -14,7 +14,9 @@ from sharing_affinity.api import (
     parse_metadata_slice,
     parse_slice,
 )
-from sharing_affinity.extraction import CelEvaluator, RequestKeys, extract, in_scope_configs
+from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.api.key_inputs import Pending, key_inputs
+from sharing_affinity.extraction import CelEvaluator, RequestKeys, extract
 from sharing_affinity.manifests.claim_templates import checked
 from sharing_affinity.manifests.claim_templates import parse as parse
 from sharing_affinity.manifests.documents import Document, check_version, located
@@ -27,14 +29,19 @@ EXTRACTOR_KINDS: Final = (names.SLICE_KIND, names.DRIVER_KIND)
 def requests(
     documents: Iterable[Document], slices: Iterable[MetadataSlice], expression: str | None = None
 ) -> Iterator[tuple[Document, RequestKeys]]:
-    """Every request with the extractors of each driver. ``expression`` replaces them by one extractor."""
+    """Every request with the extractors of each driver. ``expression`` replaces them by one extractor.
+
+    Keys from pod labels are left out, because a claim does not show them.
+    """
     evaluator = CelEvaluator()
     every = list(documents)
     views = (located(d, parse_class) for d in every if d.raw["kind"] == "DeviceClass")
     classes = {view.meta.name: view for view in views}
     pools: dict[tuple[str, str], set[Extractor]] = {}
     for metadata in slices:
-        pools.setdefault((metadata.driver, metadata.pool), set()).update(metadata.extractors)
+        pools.setdefault((metadata.driver, metadata.pool), set()).update(
+            one for one in metadata.extractors if not isinstance(one, LabelExtractor)
+        )
     published = {(driver, _ordered(extractors)) for (driver, _), extractors in pools.items()}
     for document in every:
         if document.raw["kind"] not in CLAIM_KINDS:
@@ -44,11 +51,13 @@ def requests(
         one = (Extractor("expression", expression or ""),)
         sets = published or {(config.driver, one) for config in claim.configs}
         for name, spec in (way for request in claim.requests for way in request.alternatives()):
-            device_class = classes.get(spec.device_class)
-            configs = (device_class.configs if device_class else ()) + claim.configs
             for driver, extractors in sorted(sets, key=str):
-                keys = extract(extractors, in_scope_configs(configs, driver, name), evaluator)
-                yield document, RequestKeys(claim.meta.name, name, driver, extractors, configs, keys)
+                inputs = key_inputs(claim, driver, name, Pending(classes.get(spec.device_class)))
+                keys = extract(extractors, inputs.configs, evaluator)
+                yield (
+                    document,
+                    RequestKeys(claim.meta.name, name, driver, extractors, inputs.all_configs, keys),
+                )
 
 
 def _ordered(extractors: Iterable[Extractor]) -> tuple[Extractor, ...]:

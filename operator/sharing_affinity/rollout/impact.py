@@ -11,7 +11,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap
-from sharing_affinity.api.extractors import same_extractors
+from sharing_affinity.api.extractors import LabelExtractor, label_keys, same_extractors
+from sharing_affinity.api.key_inputs import Allocated, Pending, key_inputs
 from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.extraction import (
     Evaluator,
@@ -21,7 +22,6 @@ from sharing_affinity.extraction import (
     Unsatisfied,
     extract,
     holder_keys,
-    in_scope_configs,
 )
 from sharing_affinity.locks import Hold, LockState, Occupancy, derive
 
@@ -130,14 +130,15 @@ def stranded(
     classes: Iterable[DeviceClass] = (),
 ) -> tuple[StrandedClaim, ...]:
     """Pending claims that satisfy the old extractors, but not the new ones. ``classes`` are those with
-    devices of the driver."""
+    devices of the driver. Keys from pod labels are left out, because a claim does not show them."""
     found = []
-    of_class = {device_class.meta.name: device_class.configs for device_class in classes}
+    of_class = {device_class.meta.name: device_class for device_class in classes}
+    before, after = (tuple(e for e in one if not isinstance(e, LabelExtractor)) for one in (before, after))
     for claim in claims:
         if claim.allocation is not None:
             continue
         for name, spec in (way for request in claim.requests for way in request.alternatives()):
-            configs = in_scope_configs(of_class.get(spec.device_class, ()) + claim.configs, driver, name)
+            configs = key_inputs(claim, driver, name, Pending(of_class.get(spec.device_class))).configs
             concerned = not spec.admin and (configs or spec.device_class in of_class)
             if concerned and isinstance(extract(before, configs, evaluator), Extracted):
                 keys, problem = _keys(extract(after, configs, evaluator))
@@ -155,9 +156,11 @@ def _hold(
     if managed and record is not None and allocation.fits(record):
         recorded = next(entry.keys for entry in record.results if entry.identity == result.identity)
 
-    configs = in_scope_configs(allocation.configs, result.driver, result.request)
-    keys, problem = _keys(holder_keys(extract(extractors, configs, evaluator), recorded))
-    return Hold(claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed, keys, problem)
+    inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, record))
+    of_labels = tuple(label_keys(one for one in extractors if not one.preferred))
+    outcome = holder_keys(extract(extractors, inputs.configs, evaluator, inputs.labels), recorded, of_labels)
+    held = claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed
+    return Hold(*held, *_keys(outcome), label_keys=of_labels)
 
 
 def _with_namespace(hold: Hold) -> Hold:

@@ -75,8 +75,8 @@ def test_an_object_or_a_list_is_an_error_without_the_words_of_cel(tuner):
 @pytest.mark.parametrize(
     ("entry", "said"),
     [
-        ({}, "exactly one of field and expression"),
-        ({"field": "a", "expression": '"a"'}, "exactly one of field and expression"),
+        ({}, "exactly one of field, expression and podLabel"),
+        ({"field": "a", "expression": '"a"'}, "exactly one of field, expression and podLabel"),
         *(
             ({"field": f}, "such as network.vlan")
             for f in (".a", "a..b", "a[0]", 'a"', "a\n", f"{DEEPEST}.a")
@@ -88,7 +88,9 @@ def test_the_schema_and_the_operator_refuse_the_same(cli, entry, said):
         parse_affinity_driver(driver(entry))
     code, out, _ = cli.run("lint", "-f", cli.file(driver(entry)))
     assert (code, out.count(said)) == (1, 1)
-    with pytest.raises(extractors_file.FileError, match=r"network\.vlan|either a field or an expression"):
+    with pytest.raises(
+        extractors_file.FileError, match=r"network\.vlan|one of field, expression and podLabel"
+    ):
         extractors_file.parse(yaml.dump(driver(entry)["spec"]), of_driver=True)
 
 

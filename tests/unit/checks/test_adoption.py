@@ -141,7 +141,8 @@ def test_a_claim_that_tolerates_everything():
 def test_an_expression_that_fails_on_a_claim():
     strict = o.affinity_driver([{"name": "subnet", "expression": "parameters.subnetID"}])
     (found,) = wrong(o.claim("c", configs=[o.config(o.nic())]), files=(strict,))
-    assert "write field: NAME" in found
+    assert "only if the driver accepts it, correct the extractor, for example with field: NAME" in found
+    assert '""' not in found  # with a default, that would let the config through
 
 
 def test_of_three_settings_on_two_devices_the_youngest_would_wait():
@@ -235,7 +236,7 @@ def test_an_unknown_strategy_in_a_template_is_named():
 def test_a_displaced_pod_does_not_count_on_a_down_node(down):
     spare = o.node("b", taints=taints() * down), o.device_slice([o.device(fence=False)], pool="b")
     mixed = [*running("one", "A"), *running("two", "B", second=1, **TOLERANT), *running("three", "C", "eth2")]
-    assert any("default/two" in line for line in wrong(*spare, *mixed)) is down
+    assert any(line.startswith("pod default/two") for line in wrong(*spare, *mixed)) is down
 
 
 def test_a_misspelt_key_with_a_default_is_a_warning_although_no_pod_would_wait():

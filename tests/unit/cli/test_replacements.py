@@ -10,6 +10,7 @@ from harness.capacity import holder
 from harness.commands import Cli
 
 from sharing_affinity.api import names
+from sharing_affinity.api.pod_labels import entry
 from sharing_affinity.engine.workloads.reader import Stay
 
 HASH, REVISION, GPU = "pod-template-hash", "controller-revision-hash", "example.com/gpu"
@@ -186,6 +187,24 @@ def test_an_invalid_field_of_a_workload_is_named(cli):
     dump.top["spec"]["minReadySeconds"] = "10s"
     assert dump.outcome(cli) == (0, 0)
     assert "spec.minReadySeconds: is a string" in cli.run("simulate", "-f", dump.file)[2]
+
+
+@pytest.mark.parametrize(
+    ("stored", "of_pod", "of_template", "moves"),
+    [("a", "a", "a", 1), ("a", "b", "a", 0), ("a", "b", None, 0), ("a", "a", "b", 0), (None, "b", "b", 0)],
+)
+def test_a_pod_moves_only_if_its_replacement_gets_the_same_key_from_a_label(
+    cli, stored, of_pod, of_template, moves
+):
+    dump = Dump("StatefulSet")
+    dump.objects = [raw for raw in dump.objects if raw["kind"] != names.SLICE_KIND]
+    for raw in (raw for raw in dump.objects if raw["kind"] == "ResourceSlice"):
+        raw["spec"]["pool"]["resourceSliceCount"] = 1
+    dump.objects.append(o.affinity_driver([o.SUBNET, {"name": "tier", "podLabel": "tier", "default": "a"}]))
+    dump.claim["status"]["allocation"]["devices"]["config"] += [entry({"tier": stored})] if stored else []
+    dump.labels["tier"] = of_pod
+    dump.controller["spec"]["template"]["metadata"]["labels"] |= {"tier": of_template} if of_template else {}
+    assert dump.outcome(cli) == (moves, moves)
 
 
 def test_the_last_ready_pod_of_a_stuck_rollout_stays(cli):

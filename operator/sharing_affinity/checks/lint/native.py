@@ -2,7 +2,8 @@
 
 The field ``ResourceSlice.spec.sharingAffinity`` allows shorter names. Its expressions can use only the
 variable ``parameters``. A claim cannot override a key of its DeviceClass. It has no ``default``,
-``configPrecedence``, ``preferred`` or ``shareWithin``, and kube-scheduler ignores the strategy NeverSetLock.
+``configPrecedence``, ``preferred``, ``podLabel`` or ``shareWithin``, and kube-scheduler ignores the strategy
+NeverSetLock.
 """
 
 from __future__ import annotations
@@ -18,7 +19,15 @@ from sharing_affinity.api import BadObject, MetadataSlice, names
 from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.custom_objects import SHARE_WITHIN
-from sharing_affinity.api.extractors import DEFAULT, FIELD, PRECEDENCE, PREFERRED, FieldExtractor
+from sharing_affinity.api.extractors import (
+    DEFAULT,
+    FIELD,
+    POD_LABEL,
+    PRECEDENCE,
+    PREFERRED,
+    FieldExtractor,
+    LabelExtractor,
+)
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.checks.lint.slices import LintFinding, finding
 from sharing_affinity.extraction import (
@@ -77,6 +86,10 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
         if extractor.preferred:
             message = f"{extractor.name}: the native field has no preferred keys; leave the key out"
             yield finding(document, f"{path}.{PREFERRED}", "native", message)
+            continue
+        if isinstance(extractor, LabelExtractor):
+            message = f"{extractor.name}: the native field reads no pod labels; all pods would share devices"
+            yield finding(document, f"{path}.{POD_LABEL}", "native", message)
             continue
         if extractor.default:
             message = f"{extractor.name}: the native field has no default; set the key in every claim"

@@ -179,6 +179,7 @@ def findings(
             "takes no new claim until one namespace is left"
         )
         yield Finding("namespaces", OK, found)
+    yield from _relabelled(outlook)
     for device_class, resource in outlook.unconverted:
         yield Finding("classes", OK, unconverted(device_class, resource))
     owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
@@ -224,6 +225,24 @@ def _pools(outlook: Outlook, drivers: Iterable[str], publishing: Collection[str]
             )
         else:
             yield Finding("pools", OK, f"the operator can allocate from all pools of driver {driver}")
+
+
+def _relabelled(outlook: Outlook) -> Iterator[Finding]:
+    """One finding for each value that running pods would keep against their label."""
+    pods: dict[tuple[str, str, str, str], set[str]] = {}
+    for pod, held in outlook.relabelled:
+        if held.value:  # otherwise its device has a finding
+            pods.setdefault((held.driver, held.extractor.name, held.extractor.label, held.value), set()).add(
+                pod
+            )
+    for (driver, key, label, value), names in sorted(pods.items()):
+        found = (
+            f"pods {some(sorted(names), 10)} would keep their devices of driver {driver} with {key}={value}, "
+            f"although their label {label} says otherwise"
+        )
+        yield Finding(
+            "labels", WARNING, found, "recreate these pods after the change, so that their label counts"
+        )
 
 
 def _workloads(effects: Iterable[Effect], owners: dict[str, str]) -> Iterator[Finding]:

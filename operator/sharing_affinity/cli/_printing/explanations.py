@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
-from sharing_affinity.api.keys import key_map, render, some
+from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE, is_fine
 
@@ -51,6 +51,8 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         )
         if finding:
             print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
+        for changed in content.get("changedLabels", ()):
+            print(formats.wrap(_changed_label(changed), "  "))
         _show_devices(alike or [content], wide)
         show_ranking(content)
         return
@@ -121,6 +123,16 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
 
 
+def _changed_label(changed: Mapping[str, str]) -> str:
+    label, key = changed["podLabel"], changed["key"]
+    pod = f"the label {label}={changed['podValue']}" if changed["podValue"] else f"no label {label}"
+    claim = f"{key}={changed['claimValue']}" if changed["claimValue"] else f"no value for key {key}"
+    return (
+        f"the pod has {pod}, but claim {changed['claim']} has {claim}; a label is read only when a claim is "
+        "allocated, so the pod needs a new claim for it to count"
+    )
+
+
 def _show_devices(pods: Sequence[Mapping[str, Any]], wide: bool) -> None:
     """Print the devices of one pod, or those of several with the number of pods on each."""
     counts = Counter(row for pod in pods for row in dict.fromkeys(map(_device_row, pod["devices"])))
@@ -138,9 +150,10 @@ def _show_devices(pods: Sequence[Mapping[str, Any]], wide: bool) -> None:
 
 
 def _device_row(device: Mapping[str, Any]) -> tuple[str, str, str, str]:
-    setting = "unknown" if device["setting"] is None else render(key_map(device["setting"]))
+    within = {NAMESPACE_KEY: device["namespace"]} if "namespace" in device else {}
+    setting = "unknown" if device["setting"] is None else render(key_map(device["setting"] | within))
     name = f"{device['pool']}/{device['device']}"
-    return device["request"], name, device["driver"], "-" if device["setting"] == {} else setting
+    return device["request"], name, device["driver"], setting or "-"
 
 
 def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:

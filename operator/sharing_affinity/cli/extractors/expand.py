@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sharing_affinity.api import names, parse_affinity_driver
-from sharing_affinity.api.extractors import FIELD
+from sharing_affinity.api.extractors import FIELD, POD_LABEL, label_keys
 from sharing_affinity.api.manifest_text import manifest_text
 from sharing_affinity.command_errors import GOOD, CommandError
 from sharing_affinity.manifests import documents
@@ -28,8 +28,15 @@ def _expanded(raw: Mapping[str, Any]) -> Mapping[str, Any]:
         return raw
     extractors = parse_affinity_driver(raw).extractors
     spec = raw.get("spec") or {}
+    documents.warn(
+        [
+            f"key {key} keeps its {POD_LABEL}, which no expression can replace; remove the key before a "
+            "rollback to 0.4.0 or earlier"
+            for key in label_keys(extractors)
+        ]
+    )
     entries = [
-        {**_without(entry, FIELD), "expression": extractor.expression}
+        entry if entry.get(POD_LABEL) else {**_without(entry, FIELD), "expression": extractor.expression}
         for entry, extractor in zip(spec.get("sharingAffinity") or (), extractors, strict=True)
     ]
     return {

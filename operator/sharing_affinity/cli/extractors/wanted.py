@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from sharing_affinity import extractors_file
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
-from sharing_affinity.api.extractors import expanded
+from sharing_affinity.api.extractors import expanded, label_keys
 from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.checks import driver_manifests
 from sharing_affinity.command_errors import CommandError
@@ -83,6 +83,10 @@ def _listed(name: str, pool: LivePool, listed: Extractors) -> Extractors:
         raise CommandError(
             f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has default and "
             "configPrecedence, and preferred keys"
+        )
+    if pool.metadata and label_keys(listed):
+        raise CommandError(
+            f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has podLabel"
         )
     if pool.metadata:
         return tuple(map(expanded, listed))  # a SharingAffinitySlice has no ``field``

@@ -5,12 +5,12 @@ Like Events, the texts name keys and objects, but never a value of a claim.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.keys import cut
+from sharing_affinity.api.findings import Cause, Finding, Variant
+from sharing_affinity.api.keys import cut, some
 
 _NAMES: Final = 10
 _LENGTH: Final = 8000
@@ -39,10 +39,6 @@ OTHER_DEVICES: Final = Obstacle(
     "create a SharingAffinityDriver with an empty list for the other driver, or ask for one driver only",
 )
 TOLERANT: Final = Obstacle("new claims that tolerate every taint would be refused", "name the taints")
-MIXED_HOLDERS: Final = Obstacle(
-    "its holders have different or unknown keys, so it would accept no new claim",
-    "correct the other findings, or let these holders end",
-)
 OTHER_NAMESPACE: Final = Obstacle(
     "it shares a device with another namespace today, and a new pod in its place would find no device",
     "add devices, or run fewer namespaces on these devices",
@@ -56,7 +52,7 @@ NO_ROOM: Final = Obstacle(
     "a new pod in its place would find no room on the matching devices",
     "add matching devices first, or let the class select more devices",
 )
-_REMEDIES: Final = {
+_REMEDIES: Final[Mapping[Cause | Variant | None, str]] = {
     Cause.NO_KEYS: (
         "if the claim has the setting, correct the extractor's apiGroup, kind or field; "
         "otherwise give the extractor a default, or set the key in a config for the driver"
@@ -65,16 +61,30 @@ _REMEDIES: Final = {
         "set configPrecedence: Last if the driver takes the last config, or keep one value"
     ),
     Cause.FAILED_EXTRACTOR: (
-        'write field: NAME in place of the expression, or let the expression return "" if a field is absent'
+        "correct the config of the claim; only if the driver accepts it, correct the extractor, for example "
+        "with field: NAME in place of the expression"
     ),
     Cause.NOT_ACCEPTED: "add the value to spec.acceptedValues, or have its owner change it",
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",
+    Variant.NO_LABEL: "add the label to the pod template, or give the extractor a default",
+    Variant.LOCKED_BY_LABEL: "it shares a device with other values today; add devices, or use fewer values",
 }
 """Causes that the SharingAffinityDriver itself can remove, or that an adoption has for another reason."""
 
 
 def of_finding(finding: Finding) -> Obstacle:
-    return Obstacle(str(finding), _REMEDIES.get(finding.cause) or finding.advice)
+    return Obstacle(
+        str(finding), _REMEDIES.get(finding.variant) or _REMEDIES.get(finding.cause) or finding.advice
+    )
+
+
+def mixed_holders(odd: Collection[str], without_default: Collection[str]) -> Obstacle:
+    """``odd`` are the pods or claims that do not keep the device, and ``without_default`` the keys from pod
+    labels for which a holder has no value."""
+    remedy = f"correct or delete {some(sorted(odd))}, or let the holders end"
+    if without_default:
+        remedy = f"give key {some(sorted(without_default))} a default for the claims that are older than it"
+    return Obstacle("its holders have different or unknown keys, so it would accept no new claim", remedy)
 
 
 def after_change(classes: str, obstacle: Obstacle) -> Obstacle:

@@ -3,9 +3,9 @@
 Running pods keep their devices, so the question is what happens to their successors. There are two rounds:
 
 1. Each claim is tried alone on empty devices. This finds what can never be allocated.
-2. The present allocations are added. Where holders of a device have different keys, the oldest keeps the
-   device, and the others look for a new one. This finds what ran only because settings were mixed.
-   On request, holders that differ only in their namespace are treated alike.
+2. The present allocations are added. Where holders of a device have different keys, the oldest one that runs
+   keeps the device, and the others look for a new one. This finds what ran only because settings were mixed.
+   On request, namespaces and pod labels count as well.
 
 A workload without pods takes part in the first round, with its pod template.
 
@@ -24,6 +24,7 @@ from sharing_affinity.api.claims import DeviceRequest
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.extended_resources import Shape
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.key_inputs import key_likeness
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine.adoption import effects
@@ -32,6 +33,7 @@ from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Tr
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
+from sharing_affinity.engine.workloads.held_labels import HeldLabel, held_labels
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads, lineage_of
 from sharing_affinity.locks import LockState
@@ -48,7 +50,8 @@ class Outlook:
     that use the drivers.
     ``withheld`` has driver, name and problem of the pools that the operator would not use. ``spanning`` are
     the devices that several namespaces would keep in spite of ``shareWithin``, as pool/device.
-    ``unconverted`` are the DeviceClasses whose extended resource no new pod could get, with that resource."""
+    ``unconverted`` are the DeviceClasses whose extended resource no new pod could get, with that resource.
+    ``relabelled`` are the pods whose label is not the value that their claim would have."""
 
     effects: tuple[Effect, ...] = ()
     tried: int = 0
@@ -56,6 +59,7 @@ class Outlook:
     complete: bool = True
     spanning: tuple[str, ...] = ()
     unconverted: tuple[tuple[str, str], ...] = ()
+    relabelled: tuple[tuple[str, HeldLabel], ...] = ()
 
 
 def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:
@@ -77,7 +81,8 @@ def replay(
 
     ``templates`` are the claims that templates make, named as their templates. When ``more()`` is false, the
     replay ends with the effects so far. With ``namespaces``, a pod has an effect if it runs only because it
-    shares a device with another namespace. Without ``controllers``, pods are made as before.
+    shares a device with another namespace, or with pods that have other labels. Without ``controllers``, pods
+    are made as before.
     """
     known = known_objects(templates, controllers)
     found: list[Effect] = []
@@ -95,9 +100,11 @@ def replay(
         for pool, state, message in status.withheld
     )
     spanning, unconverted = tuple(sorted(walk.spanning)), tuple(sorted(walk.unconverted))
-    return Outlook(
-        tuple(sorted(set(found))), walk.tried, withheld, spanning=spanning, unconverted=unconverted
+    bound = (pod for pod in inventory.pods if pod.node_name and not (pod.finished or pod.meta.deleting))
+    relabelled = tuple(
+        (_named(pod), held) for pod in bound if namespaces for held in walk.changed_labels(pod)
     )
+    return Outlook(tuple(sorted(set(found))), walk.tried, withheld, True, spanning, unconverted, relabelled)
 
 
 def known_objects(templates: Iterable[Claim], controllers: Answers | None) -> WorkloadObjects:
@@ -120,7 +127,9 @@ class Replay:
     ) -> None:
         self._trial, self._drivers, self._namespaces = trial, drivers, namespaces
         self._claims = {claim.key: claim for claim in inventory.claims}
-        self._workloads = Workloads(known, self._claims, trial.state.classes, inventory.namespaces)
+        self._workloads = Workloads(
+            known, self._claims, trial.state.classes, inventory.namespaces, pools=trial.state.pools
+        )
         live = self._successors([pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting])
         self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
         self._idle = [(kind, self._first_pod(template)) for kind, template in inventory.idle]
@@ -159,6 +168,9 @@ class Replay:
         yield from self._without_pods()
         yield from self._crowded([pod for pod in self._pods if pod.key not in stuck])
 
+    def changed_labels(self, pod: Pod) -> list[HeldLabel]:
+        return [held for held in self._workloads.changed_labels(pod) if held.driver in self._drivers]
+
     def _extended_resources(self) -> Iterator[Effect]:
         state, fenced = self._trial.state, {}
         converted = {one.extended_resource for one in self._workloads.converting.values()}
@@ -186,7 +198,7 @@ class Replay:
     def _converting_classes(self) -> Iterator[Effect]:
         for name in self._workloads.converting:
             for claim in filter(self._is_concerned, self._workloads.templates("", Shape(name, (1,)).name)):
-                for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
+                for obstacle in self._without_pod(claim):
                     yield Effect("DeviceClass", name, obstacle)
 
     def _of_pod(self, pod: Pod, kind: str = "pod") -> Iterator[Effect]:
@@ -219,8 +231,11 @@ class Replay:
                 if key in used or claim.owner_pod or claim.meta.deleting or not self._is_concerned(claim):
                     continue
                 self.tried += 1
-                for obstacle in self._alone(ANY_POD, PodClaim("any", claim.meta.name, False), claim):
+                for obstacle in self._without_pod(claim):
                     yield Effect(kind, _named(claim), obstacle)
+
+    def _without_pod(self, claim: Claim) -> tuple[Obstacle, ...]:
+        return self._alone(self._trial.any_pod, PodClaim("any", claim.meta.name, False), claim)
 
     def _is_concerned(self, claim: Claim) -> bool:
         self._trial.check_time()
@@ -233,7 +248,8 @@ class Replay:
         group = pod.group and (pod.meta.namespace, pod.group, entry.name)
         nodes = (repr(pod.node_selector), pod.node_affinity, pod.tolerations, pod.unsupported, group)
         problems = (claim.unsupported, claim.unknown_strategy)
-        like = (repr(claim.requests), claim.constraints, claim.configs, problems, nodes)
+        keys = key_likeness(claim, pod.labels, self._trial.state.pool_cache.key_labels)
+        like = (repr(claim.requests), claim.constraints, keys, problems, nodes)
         found = self._obstacles.get(like, self._obstacles.get((like, claim.meta.name)))
         if found is None:
             # Without its other alternatives: they would hide that the claim loses the adopted one.
@@ -265,25 +281,40 @@ class Replay:
                 if any(later.ordinary or not later.managed for later in reach[index:]):
                     yield effects.OTHER_DEVICES
 
-    def _crowded(self, pods: Iterable[Pod]) -> Iterator[Effect]:
+    def _crowded(self, pods: Collection[Pod]) -> Iterator[Effect]:
         trial = self._trial
         trial.take("ResourceClaim", (claim for claim in self._claims.values() if claim.allocation))
         displaced: set[tuple[str, str]] = set()
         guests: set[tuple[str, str]] = set()
+        users = {(pod.meta.namespace, entry.claim): pod for pod in self._pods for entry in pod.claims}
+        running = {key for key, pod in users.items() if pod.phase == "Running"}
         for pool in (pool for pool in trial.state.pools.values() if pool.driver in self._drivers):
             for device in pool.listed:
                 occupancy = trial.state.ledger.occupancy((*pool.id, device.name))
-                if spanning := self._namespaces and occupancy.spans_namespaces:
+                if self._namespaces and occupancy.spans_namespaces:
                     self.spanning.append(f"{pool.name}/{device.name}")
                     guests |= {(hold.namespace, hold.claim) for hold in occupancy.holds}
-                elif occupancy.state is not LockState.UNRECONSTRUCTABLE:
+                is_mixed = occupancy.state is LockState.UNRECONSTRUCTABLE
+                if not (is_mixed or (self._namespaces and occupancy.several)):
                     continue
-                if device.device.allow_multiple and not spanning:
-                    yield Effect("device", f"{pool.name}/{device.name}", effects.MIXED_HOLDERS)
                 holders = [(self._claims[h.namespace, h.claim], h.keys) for h in occupancy.holds]
-                holders.sort(key=lambda holder: (holder[0].meta.created, holder[0].key))
+                holders.sort(
+                    key=lambda holder: (holder[0].key not in running, holder[0].meta.created, holder[0].key)
+                )
                 kept = next((keys for _, keys in holders if keys is not None), None)
-                displaced |= {claim.key for claim, keys in holders if keys is None or keys != kept}
+                odd = [claim for claim, keys in holders if keys is None or keys != kept]
+                displaced.update(claim.key for claim in odd)
+                if is_mixed and device.device.allow_multiple:
+                    named = {
+                        f"pod {_named(users[c.key])}" if c.key in users else f"claim {_named(c)}" for c in odd
+                    }
+                    held = (one for claim in odd for one in held_labels(claim, trial.state.pools))
+                    obstacle = effects.mixed_holders(
+                        named, {one.extractor.name for one in held if not one.value}
+                    )
+                    yield Effect("device", f"{pool.name}/{device.name}", obstacle)
+        for pod in pods if self._namespaces else ():
+            displaced.update((pod.meta.namespace, held.claim) for held in self.changed_labels(pod))
         moving = [p for p in pods if any((p.meta.namespace, e.claim) in displaced for e in p.claims)]
         displaced |= {(p.meta.namespace, e.claim) for p in moving for e in p.claims if e.generated}
         for key in displaced & trial.state.claims.keys():

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import count
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Claim, Pod, RequestSpec, fence_of, parse_pod, parse_taint_rule
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.placement.placer import Placer
@@ -54,6 +55,16 @@ class Trial:
             fences = [parse_taint_rule(fence_of(d, "")) for d in drivers] if kind == "DeviceTaintRule" else []
             self.take(kind, (*views, *fences))
 
+    @cached_property
+    def any_pod(self) -> Pod:
+        """A pod that fits on every node, and has an accepted value of each label that a key reads."""
+        labels: dict[str, str] = {}
+        for driver in self.state.pool_cache.drivers.values():
+            accepted = driver.accepted_values.by_key if driver.accepted_values else {}
+            for key, label in label_keys(driver.required).items():
+                labels[label] = next(iter(accepted.get(key, ())), labels.get(label, "any"))
+        return replace(ANY_POD, labels=labels)
+
     def take(self, kind: str, views: Iterable[object]) -> None:
         """Add objects, and do the work that decisions and locks wait for."""
         for view in views:
@@ -84,9 +95,9 @@ class Trial:
     def decide_copy(self, pod: Pod, entries: Sequence[Entry], *, keep: bool = False) -> Decision:
         """Decide on a new pod like ``pod``, with new claims for those that the state does not know.
 
-        The copy has the node constraints of the pod. It needs no resources, volumes or other pods, because an
-        adoption changes nothing about these. With ``keep``, a placement takes its devices, and none of them
-        is on a node that is down.
+        The copy has the node constraints of the pod, and the labels that keys read. It needs no resources,
+        volumes or other pods, because an adoption changes nothing about these. With ``keep``, a placement
+        takes its devices, and none of them is on a node that is down.
         """
         for node in sorted(self.state.down_nodes) if keep else ():
             self.state.routes["Node"].remove(("", node), _NOW)
@@ -108,6 +119,7 @@ class Trial:
             meta=replace(pod.meta, name=tag, uid=tag),
             scheduler=min(self.state.options.scheduler_names, default=""),
             claims=tuple(named),
+            labels={n: pod.labels[n] for n in self.state.pool_cache.key_labels if n in pod.labels},
             node_selector=pod.node_selector,
             node_affinity=pod.node_affinity,
             tolerations=pod.tolerations,

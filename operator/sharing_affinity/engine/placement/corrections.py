@@ -16,8 +16,8 @@ from typing import Final, NamedTuple
 from sharing_affinity.allocator import capacity
 from sharing_affinity.api import Device, Quantity, config_fields
 from sharing_affinity.api.extended_resources import shape_of
-from sharing_affinity.api.extractors import FieldExtractor
-from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Finding
+from sharing_affinity.api.extractors import FieldExtractor, label_keys
+from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Finding, Variant
 from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.api.slices import Capacity
 from sharing_affinity.api.unread import unread
@@ -58,6 +58,7 @@ def corrected(state: ClusterState, reader: ClaimReader, key: PodKey, decision: D
                 own = [keys for keys in requests if (keys.claim, keys.request) == (name, way.name)]
                 has_keys = any(isinstance(keys.extraction, Extracted) for keys in own)
                 for keys in () if has_keys and causes.isdisjoint(_OF_KEYS) else own:
+                    found += _of_labels(keys)
                     if lack := _lack(keys):
                         change = _in_class(claims, way) or _RECREATE
                         found.append(Correction(f"for {subject}, {change} {lack.text}"))
@@ -91,7 +92,8 @@ def _of_bounds(
         if Cause.LOCK_LIMIT in causes and way.spec.count > 1:
             yield from _above_limit(state, claims, way)
         change = _in_class(claims, way)
-        if change and any(isinstance(keys, Finding) for _, _, keys in reader.keyed(claims, way)):
+        refusals = (keys for _, _, keys in reader.keyed(claims, way) if isinstance(keys, Finding))
+        if change and any(one.variant is not Variant.LABEL_NOT_ACCEPTED for one in refusals):
             yield Correction(f"for {_subject(claims, way)}, {change} an accepted value")
 
 
@@ -109,6 +111,12 @@ def _above_limit(state: ClusterState, claims: PodClaims, way: Alternative) -> It
 # --- fields -------------------------------------------------------------------------------------------------
 
 
+def _of_labels(keys: RequestKeys) -> Iterator[Correction]:
+    missing = keys.extraction.missing if isinstance(keys.extraction, Unsatisfied) else ()
+    for label in filter(None, map(label_keys(keys.extractors).get, missing)):
+        yield Correction(f"add the label {label} to the pod, or to the pod template of its workload")
+
+
 class _Lack(NamedTuple):
     text: str
     misspelt: bool
@@ -120,7 +128,8 @@ def _lack(keys: RequestKeys) -> _Lack | None:
     missing = outcome.missing if isinstance(outcome, Unsatisfied) else ()
     if isinstance(outcome, SliceError) and outcome.lacks_field:
         missing = (outcome.key,)
-    if not (extractors := [extractor for extractor in keys.extractors if extractor.name in missing]):
+    lacking = set(missing) - label_keys(keys.extractors).keys()
+    if not (extractors := [extractor for extractor in keys.extractors if extractor.name in lacking]):
         return None
     in_scope = in_scope_configs(keys.configs, keys.driver, keys.request)
     configs = [found for config in in_scope[-_CONFIGS:] if isinstance(found := config.parameters, dict)]

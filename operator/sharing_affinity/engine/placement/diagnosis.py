@@ -145,8 +145,14 @@ def _affinity_reason(
     state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem
 ) -> Finding | None:
     extraction = problem.keys[candidate.pool.id, leaf.claim, leaf.name]
+    label_keys = candidate.pool.label_keys
     if isinstance(extraction, Unsatisfied):
-        return Cause.NO_KEYS(keys=", ".join(extraction.missing))
+        missing = ", ".join(extraction.missing)
+        if label_keys.keys() >= set(extraction.missing):
+            return Variant.NO_LABEL(
+                keys=missing, labels=", ".join(map(label_keys.__getitem__, extraction.missing))
+            )
+        return Cause.NO_KEYS(keys=missing)
     if isinstance(extraction, Finding):
         return extraction  # a value that is not accepted
     if isinstance(extraction, Withheld):
@@ -165,6 +171,9 @@ def _affinity_reason(
             # Further names would tell which settings the other namespace has in common with the claim.
             foreign = occupancy.holds and NAMESPACE_KEY in keys
             differing = NAMESPACE_KEY if foreign else ", ".join(sorted(keys))
+            if not (joins or foreign) and (labels := sorted(label_keys[k] for k in keys & label_keys.keys())):
+                values = f"pod has {render(extraction.keys)}"
+                return Variant.LOCKED_BY_LABEL(keys=differing, labels=", ".join(labels), values=values)
             cause = Cause.NO_LOCK if joins else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
     return Cause.TAINTED_LATELY() if candidate.id in problem.unsettled else None

@@ -15,17 +15,19 @@ A decision changes no state but the queues of evaluations.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import inf
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from sharing_affinity.allocator import Abort, Solution
+from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
 from sharing_affinity.api.findings import Cause, Finding, Variant
-from sharing_affinity.api.keys import without_namespace
+from sharing_affinity.api.keys import without, without_namespace
+from sharing_affinity.api.pod_labels import NO_LABELS
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
@@ -34,7 +36,7 @@ from sharing_affinity.engine.placement.attempt import Attempt, LiveAttempt
 from sharing_affinity.engine.placement.cordoned import to_uncordon
 from sharing_affinity.engine.placement.lasting import is_lasting
 from sharing_affinity.engine.placement.node_order import Choice, choose
-from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims, labels_to_store
 from sharing_affinity.engine.placement.warmth import starts
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.reservations.table import Place
@@ -81,6 +83,16 @@ def _author_error(pool: Pool, claim: Claim, error: SliceError | ClaimError) -> U
     else:
         finding = Cause.INVALID_EXTRACTOR(**names, values=error.problem.partition("\n")[0])
     return Unplaced(Reason.SLICE_ERROR, finding)
+
+
+def _recorded(result: Mapping[str, Any], choice: Chosen) -> RecordedResult:
+    pool = choice.candidate.pool
+    identity = result["request"], *choice.candidate.id, result.get("shareID", "")
+    keys = without_namespace(choice.keys) if pool.by_namespace else choice.keys
+    if not pool.label_keys:
+        return RecordedResult(*identity, keys)
+    of_labels = tuple([pair for pair in keys if pair[0] in pool.label_keys])
+    return RecordedResult(*identity, without(keys, pool.label_keys), of_labels)
 
 
 class Placer:
@@ -341,16 +353,13 @@ class Placer:
         writes = []
         for index, (claim, chosen) in enumerate(zip(pod_claims.ours, solution.results, strict=True)):
             selected = [solution.selected[(index, i)] for i in range(len(claim.requests))]
-            content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid)
-            results = tuple(
-                RecordedResult(
-                    entry["request"],
-                    *choice.candidate.id,
-                    entry.get("shareID", ""),
-                    without_namespace(choice.keys) if choice.candidate.pool.by_namespace else choice.keys,
+            labels = NO_LABELS
+            if self._state.pool_cache.key_labels:
+                labels = labels_to_store(
+                    pod, [one.candidate.pool for one in chosen if not one.leaf.spec.admin]
                 )
-                for entry, choice in zip(content["devices"]["results"], chosen, strict=True)
-            )
+            content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid, labels)
+            results = tuple(map(_recorded, content["devices"]["results"], chosen))
             identity = (*claim.key, claim.meta.uid, claim.meta.resource_version)
             writes.append(
                 ClaimWrite(*identity, content, Record("", timestamp, results), consumer, claim.finalizers)

@@ -11,10 +11,12 @@ from operator import attrgetter
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec, names
-from sharing_affinity.api.classes import DeviceConfig
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.findings import Cause, Finding, Variant
+from sharing_affinity.api.key_inputs import KeyInputs, Pending, key_inputs, key_likeness
 from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.api.lenient import lenient_claim
+from sharing_affinity.api.pod_labels import MAX_CONFIGS
 from sharing_affinity.api.spelling import meant
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
@@ -32,7 +34,6 @@ from sharing_affinity.extraction import (
     SliceError,
     Unsatisfied,
     Withheld,
-    in_scope_configs,
 )
 from sharing_affinity.nodes import label_names, static_reason
 from sharing_affinity.pools import Pool
@@ -325,6 +326,10 @@ class ClaimReader:
             if claim.unknown_strategy is not None:
                 finding = Cause.UNKNOWN_STRATEGY(claim=name, strategy=claim.unknown_strategy)
                 return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
+            if self._state.pool_cache.key_labels and self._lacks_room_for_labels(
+                pod_claims.pod, claim, alternatives
+            ):
+                return Unplaced(Reason.UNSUPPORTED, Variant.NO_ROOM_FOR_LABELS(claim=name), claim=name)
             ours.append(claim)
             wanted += alternatives
         if sum(weight(config) for claim in ours for config in claim.configs) > self._state.extractions.room:
@@ -332,6 +337,14 @@ class ClaimReader:
         pod_claims.ours, pod_claims.others = tuple(ours), tuple(others)
         pod_claims.alternatives = tuple(wanted)
         return None
+
+    def _lacks_room_for_labels(self, pod: Pod, claim: Claim, alternatives: Alternatives) -> bool:
+        """Whether the allocation may have so many configs that the pod's labels cannot be stored."""
+        classes = {way.spec.device_class: way.device_class for ways in alternatives for way in ways}
+        if len(claim.configs) + sum([len(one.configs) for one in classes.values() if one]) < MAX_CONFIGS:
+            return False
+        ways = (way for ways in alternatives for way in ways if not way.spec.admin)
+        return bool(labels_to_store(pod, (pool for way in ways for pool, _ in self.extractor_sets(way))))
 
     def _native(self, claim: Claim, alternatives: Alternatives, fenced: Sequence[str]) -> list[str]:
         """The ``fenced`` requests whose pools have only a fence that a command has assumed."""
@@ -374,8 +387,8 @@ class ClaimReader:
         found = pod_claims.keys.get(key)
         if found is not None:
             return found
-        configs = in_scope_configs(self._configs(pod_claims, index, name), pool.driver, name)
-        outcome = self._state.extractions.outcome(pool.extractors, configs)
+        inputs = self._inputs(pod_claims, index, name, pool.driver)
+        outcome = self._state.extractions.outcome(pool.extractors, inputs.configs, inputs.labels)
         if pool.by_namespace and isinstance(outcome, Extracted):
             outcome = Extracted(with_namespace(outcome.keys, pod_claims.ours[index].meta.namespace))
         if not isinstance(outcome, Awaited):
@@ -390,8 +403,8 @@ class ClaimReader:
         if declared is None or not state.options.scoring or not (extractors := declared.preferred):
             return None
         uid, name = pod_claims.ours[alternative.claim].meta.uid, alternative.name
-        configs = in_scope_configs(self._configs(pod_claims, alternative.claim, name), driver, name)
-        found = state.extractions.preferred(extractors, configs)
+        inputs = self._inputs(pod_claims, alternative.claim, name, driver)
+        found = state.extractions.preferred(extractors, inputs.configs, inputs.labels)
         if isinstance(found, Awaited):
             return found
         state.extractor_health.note_failures(uid, name, (driver, extractors), found.failures)
@@ -399,23 +412,23 @@ class ClaimReader:
             pod_claims.preferred[driver, uid, name] = found.keys
         return None
 
-    def _configs(self, pod_claims: PodClaims, index: int, name: str) -> tuple[DeviceConfig, ...]:
-        """The configs of the DeviceClass and of the claim, as in the allocation."""
+    def _inputs(self, pod_claims: PodClaims, index: int, name: str, driver: str) -> KeyInputs:
         claim = pod_claims.ours[index]
         parent = name.partition("/")[0]
         request = next(r for r in claim.requests if r.name == parent)
         spec = dict(request.alternatives())[name]
         device_class = self._state.classes.get(spec.device_class)
-        return (device_class.configs if device_class is not None else ()) + claim.configs
+        return key_inputs(claim, driver, name, Pending(device_class, pod_claims.pod.labels))
 
     def claim_keys(self, pod_claims: PodClaims) -> Iterator[RequestKeys]:
         """The affinity keys of each request, once for each extractor set."""
         for way in pod_claims.holding():
-            claim, configs = pod_claims.ours[way.claim], self._configs(pod_claims, way.claim, way.name)
+            claim = pod_claims.ours[way.claim].meta.name
             for pool, _ in self.extractor_sets(way):
                 outcome = self.outcome(pod_claims, pool, way.claim, way.name)
                 found = _NOT_EXTRACTED if isinstance(outcome, Awaited) else outcome
-                yield RequestKeys(claim.meta.name, way.name, pool.driver, pool.extractors, configs, found)
+                configs = self._inputs(pod_claims, way.claim, way.name, pool.driver).all_configs
+                yield RequestKeys(claim, way.name, pool.driver, pool.extractors, configs, found)
 
     def keys_of(
         self, pod_claims: PodClaims, pool: Pool, index: int, name: str
@@ -426,12 +439,20 @@ class ClaimReader:
         if self._state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
             return Withheld(outcome)
         if pool.accepted_values is not None and isinstance(outcome, Extracted):
-            return pool.accepted_values.refusal(outcome.keys, pool.driver, name) or outcome
+            return pool.accepted_values.refusal(outcome.keys, pool.driver, name, pool.label_keys) or outcome
         return _NOT_EXTRACTED if isinstance(outcome, Awaited) else outcome
 
 
+def labels_to_store(pod: Pod, pools: Iterable[Pool]) -> dict[str, str]:
+    """Return the labels of a pod that the keys of these pools read, preferred keys included."""
+    read: set[str] = set()
+    for pool in pools:
+        read.update(pool.label_keys.values(), label_keys(pool.preferred).values() if pool.preferred else ())
+    return {name: pod.labels[name] for name in sorted(read) if pod.labels.get(name)}
+
+
 def likeness(state: ClusterState, key: PodKey) -> Hashable:
-    """A value that is equal for pods that get the same answer: equal claims, and equal constraints on nodes.
+    """A value that is equal for pods that get the same answer: equal claims, keys, and constraints on nodes.
 
     A pod with a missing claim, an excluded node or a nomination is like no other.
     """
@@ -447,7 +468,7 @@ def likeness(state: ClusterState, key: PodKey) -> Hashable:
         if state.allocation_of(claim) is not None or has_history:
             wanted.append(claim.meta.uid)
         else:
-            wanted.append((shape_of(claim), claim.configs))
+            wanted.append((shape_of(claim), key_likeness(claim, pod.labels, state.pool_cache.key_labels)))
     # Most labels matter to no constraint, such as the index of a pod in a Job.
     selected = label_names((*pod.pod_affinity, *pod.pod_anti_affinity)) | label_names(pod.spread)
     selected |= state.usage.repelled_labels.keys()

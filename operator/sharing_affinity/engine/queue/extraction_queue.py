@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from kubernetes_cel.memory import Memory
 from sharing_affinity.api import DeviceConfig, Extractor
+from sharing_affinity.api.pod_labels import NO_LABELS, Labels
 from sharing_affinity.engine.queue.turns import Turns
 from sharing_affinity.extraction import (
     NOT_READ,
@@ -60,16 +61,20 @@ class ExtractionQueue:
         self._queue: Turns[tuple[str, int], Awaited] = Turns(self.room)
         self.evaluations = 0
 
-    def outcome(self, extractors: Extractors, configs: Sequence[DeviceConfig]) -> Extraction | Awaited:
+    def outcome(
+        self, extractors: Extractors, configs: Sequence[DeviceConfig], labels: Labels = NO_LABELS
+    ) -> Extraction | Awaited:
         """Return the keys, or queue the missing evaluations and return one of them."""
         known = _OnlyKnown(self.evaluator)
-        outcome = extract(extractors, configs, known)
+        outcome = extract(extractors, configs, known, labels)
         return self._await(known) if known.unknown else outcome
 
-    def preferred(self, extractors: Extractors, configs: Sequence[DeviceConfig]) -> Preferred | Awaited:
+    def preferred(
+        self, extractors: Extractors, configs: Sequence[DeviceConfig], labels: Labels = NO_LABELS
+    ) -> Preferred | Awaited:
         """As :meth:`outcome`, for preferred keys."""
         known = _OnlyKnown(self.evaluator)
-        outcome = extract_preferred(extractors, configs, known)
+        outcome = extract_preferred(extractors, configs, known, labels)
         return self._await(known) if known.unknown else outcome
 
     def _await(self, known: _OnlyKnown) -> Awaited:

@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from sharing_affinity.api import Quantity, names, quantity
 from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import GONE, OBSOLETE
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.state.acceptance import accept
@@ -77,6 +76,7 @@ def _pool(state: ClusterState, pool_id: PoolId) -> PoolLocks:
         message=message,
         extractors=tuple((e.name, e.expression) for e in pool.extractors),
         devices=rows,
+        label_keys=tuple(pool.label_keys.items()),
         extractors_hash=kept.extractors_hash if (kept := state.last_settings.by_pool.get(pool_id)) else "",
     )
 
@@ -95,12 +95,14 @@ def _device(
         state, reason = DeviceState.UNKNOWN, unknown
     elif occupancy.spans_namespaces:
         reason = "claims of several namespaces hold it; it takes no new claim until one namespace is left"
+    elif several := ", ".join(occupancy.several):
+        reason = f"its holders have several values of key {several}; it takes no new claim until one is left"
     elif cordoned and not reason:
         reason = "cordoned"
     rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None
 
     def is_rightful(hold: Hold) -> bool:
-        return rightful is not None and hold.keys is not None and without_namespace(hold.keys) == rightful
+        return rightful is not None and hold.keys is not None and hold.config_keys == rightful
 
     holders = tuple(
         Holder(

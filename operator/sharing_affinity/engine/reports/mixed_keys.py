@@ -2,7 +2,7 @@
 
 The operator never causes this, but another allocator can. Only stored allocations with known keys are proof.
 The record of a lost write holds a device as well, but may be left over from a pod that has ended.
-The namespace does not count here: pods may have shared a device before ``shareWithin`` was set.
+The namespace and pod labels do not count here: pods may have shared a device before these became keys.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from sharing_affinity.api import KeyMap
-from sharing_affinity.api.keys import without_namespace
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import MixedDevice, Notice
@@ -30,7 +29,7 @@ def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold
         claim = state.claims.get((hold.namespace, hold.claim))
         if hold.keys is None or claim is None or (allocation := claim.allocation) is None:
             continue
-        keys = without_namespace(hold.keys)
+        keys = hold.config_keys
         groups[keys].append(hold)
         since[keys] = min(allocation.timestamp, since.get(keys, allocation.timestamp))
         if claim.record is not None and allocation.fits(claim.record):

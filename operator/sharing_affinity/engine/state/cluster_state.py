@@ -18,6 +18,7 @@ from typing import Any
 from kubernetes_cel.memory import Memory
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import (
+    AffinityDriver,
     Allocation,
     BadObject,
     Claim,
@@ -183,7 +184,12 @@ class ClusterState:
         census = self.surroundings.census
         census.version = options.kubernetes_version
         self.workloads = partial(
-            Workloads, self.workload_objects, self.claims, self.classes, census.namespaces
+            Workloads,
+            self.workload_objects,
+            self.claims,
+            self.classes,
+            census.namespaces,
+            pools=self.pools,
         )
         self.reservations = Table(
             self.pools, self.ledger, self.lock_limits, self.exemptions, self._pods.expect
@@ -208,7 +214,7 @@ class ClusterState:
                 parse_metadata_slice, pools.apply_metadata, _by_name(pools.remove_metadata)
             ),
             names.DRIVER_KIND: Route(
-                parse_affinity_driver, pools.apply_driver, _by_name(pools.remove_driver)
+                parse_affinity_driver, weakly(self._apply_driver), _by_name(weakly(self._remove_driver))
             ),
             "ResourceClaim": Route(parse_claim, weakly(self._apply_claim), weakly(self._remove_claim)),
             "Pod": Route(parse_pod, weakly(self._apply_pod), weakly(self._remove_pod)),
@@ -390,6 +396,18 @@ class ClusterState:
         self.versions.forget(kind, namespace, name)
         route = self.routes.get(kind)
         return route.remove((namespace, name), now) if route is not None else Changes()
+
+    def _apply_driver(self, driver: AffinityDriver, now: float) -> Changes:
+        return self._follow_labels(self._pools.apply_driver(driver, now))
+
+    def _remove_driver(self, name: str, now: float) -> Changes:
+        return self._follow_labels(self._pools.remove_driver(name, now))
+
+    def _follow_labels(self, changes: Changes) -> Changes:
+        """Pods that shared a refusal may differ in a label that has become a key."""
+        if self.wishes.follow_labels(self.pool_cache.key_labels):
+            self.pending.renew()
+        return changes
 
     def _apply_class(self, device_class: DeviceClass, _now: float) -> Changes:
         self.classes[device_class.meta.name] = device_class

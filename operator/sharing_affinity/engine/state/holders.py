@@ -7,6 +7,9 @@ the two differ, the device is Unreconstructable: no new claim gets it until it i
 An unallocated claim is a holder as well, while the write that its record announces may still succeed. Then
 devices and keys come from the record, and the capacity from the claim.
 
+Keys from pod labels come from the labels in the allocation, never from the pod. An allocation from before
+such a key has no labels, so its claim has the default.
+
 Where the namespace is a key, it always comes from the claim's metadata, which nobody can change.
 
 If keys are not extracted yet, the lock of the device is unknown until they are. Preferred keys are
@@ -29,7 +32,9 @@ from sharing_affinity.api import (
     RecordedResult,
     RequestSpec,
 )
+from sharing_affinity.api.key_inputs import Allocated, KeyInputs, key_inputs
 from sharing_affinity.api.keys import with_namespace, without_namespace
+from sharing_affinity.api.record import all_keys
 from sharing_affinity.engine.queue.extraction_queue import Awaited, ExtractionQueue
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.selections import Selections
@@ -41,7 +46,6 @@ from sharing_affinity.extraction import (
     SliceError,
     Unsatisfied,
     holder_keys,
-    in_scope_configs,
 )
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.pools import Pool
@@ -114,13 +118,19 @@ class Holders:
         for result in allocation.results:
             if result.admin:
                 continue
-            keys, doubt = self._keys(claim, allocation, result, recorded.get(result.identity))
-            if doubt is EXTRACTING:
-                self._unextracted[uid] = None
-            preferred = self._preferred(uid, allocation, result)
-            hold = Hold(
-                uid, *claim.key, result.request, result.share_id, result.consumed, keys, doubt, preferred
-            )
+            held = uid, *claim.key, result.request, result.share_id, result.consumed
+            pool = self._pools.get((result.driver, result.pool))
+            if pool is None or not pool.affinity:
+                hold = Hold(*held, ())
+            else:
+                inputs = key_inputs(claim, pool.driver, result.request, Allocated(allocation, record))
+                keys, doubt = self._keys(
+                    claim, allocation, result, pool, inputs, recorded.get(result.identity)
+                )
+                if doubt is EXTRACTING:
+                    self._unextracted[uid] = None
+                preferred = self._preferred(uid, result.request, pool, inputs) if pool.preferred else ()
+                hold = Hold(*held, keys, doubt, preferred, tuple(pool.label_keys))
             holds.append(((result.driver, result.pool, result.device), hold))
         return self.ledger.place(uid, holds)
 
@@ -137,42 +147,41 @@ class Holders:
             pool = self._pools.get((result.driver, result.pool))
             spec = asked.get(result.request)
             consumed = _demand(spec, pool, result.device) if spec is not None and result.share_id else {}
-            keys = without_namespace(result.keys) if pool is None or pool.affinity else ()
+            keys = without_namespace(all_keys(result)) if pool is None or pool.affinity else ()
             if pool is not None and pool.by_namespace:
                 keys = with_namespace(keys, claim.meta.namespace)
-            hold = Hold(claim.meta.uid, *claim.key, result.request, result.share_id, consumed, keys)
+            held = claim.meta.uid, *claim.key, result.request, result.share_id, consumed
+            hold = Hold(*held, keys, label_keys=tuple(name for name, _ in result.label_keys))
             yield (result.driver, result.pool, result.device), hold
 
-    def _preferred(self, uid: str, allocation: Allocation, result: AllocationResult) -> KeyMap:
-        pool = self._pools.get((result.driver, result.pool))
-        if pool is None or not pool.preferred:
-            return ()
-        configs = in_scope_configs(allocation.configs, result.driver, result.request)
-        found = self._extractions.preferred(pool.preferred, configs)
+    def _preferred(self, uid: str, request: str, pool: Pool, inputs: KeyInputs) -> KeyMap:
+        found = self._extractions.preferred(pool.preferred, inputs.configs, inputs.labels)
         if isinstance(found, Awaited):
             self._unextracted[uid] = None
             return ()
-        self._health.note_failures(uid, result.request, (pool.driver, pool.preferred), found.failures)
+        self._health.note_failures(uid, request, (pool.driver, pool.preferred), found.failures)
         return found.keys
 
     def _keys(
-        self, claim: Claim, allocation: Allocation, result: AllocationResult, recorded: KeyMap | None
+        self,
+        claim: Claim,
+        allocation: Allocation,
+        result: AllocationResult,
+        pool: Pool,
+        inputs: KeyInputs,
+        recorded: KeyMap | None,
     ) -> tuple[KeyMap | None, str]:
         """The keys of an allocation result, or ``None`` and why they are unknown."""
-        pool = self._pools.get((result.driver, result.pool))
-        if pool is None or not pool.affinity:
-            return (), ""
         if not pool.extractors and not pool.declared:
             return None, "its pool has no extractors"
         if allocation.unsupported:
             return None, f"one of its claims uses {allocation.unsupported[0]}, unknown to this version"
-        configs = in_scope_configs(allocation.configs, result.driver, result.request)
-        outcome = self._extractions.outcome(pool.extractors, configs)
+        outcome = self._extractions.outcome(pool.extractors, inputs.configs, inputs.labels)
         if isinstance(outcome, Awaited):
             return None, EXTRACTING
         if isinstance(outcome, SliceError):
             self._health.note(claim.meta.uid, result.request, pool, outcome)
-        match holder_keys(outcome, recorded):
+        match holder_keys(outcome, recorded, pool.label_keys):
             case Extracted(keys):
                 return with_namespace(keys, claim.meta.namespace) if pool.by_namespace else keys, ""
             case KeysChanged():

@@ -25,6 +25,7 @@ from sharing_affinity.api import (
     TaintRule,
     names,
 )
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.taints import is_fence_rule
 from sharing_affinity.engine.types import Options, PoolId
 from sharing_affinity.locks import DeviceId
@@ -49,6 +50,8 @@ class PoolCache:
         self.metadata: dict[str, MetadataSlice] = {}
         self.rules: dict[str, TaintRule] = {}
         self.drivers: dict[str, AffinityDriver] = {}
+        self.key_labels: tuple[str, ...] = ()
+        """The pod labels that any of the `drivers` reads."""
         self.breaches: dict[str, str] = {}
         """Of drivers whose fence does not hold: why."""
         self._own_rules: dict[str, float] = {}
@@ -103,10 +106,18 @@ class PoolCache:
 
     def put_driver(self, driver: AffinityDriver) -> tuple[PoolId, ...]:
         self.drivers[driver.meta.name] = driver
+        self._note_labels()
         return self.pools_of(driver.meta.name)
 
     def drop_driver(self, name: str) -> tuple[PoolId, ...]:
-        return self.pools_of(name) if self.drivers.pop(name, None) is not None else ()
+        if self.drivers.pop(name, None) is None:
+            return ()
+        self._note_labels()
+        return self.pools_of(name)
+
+    def _note_labels(self) -> None:
+        found = (label_keys(driver.extractors).values() for driver in self.drivers.values())
+        self.key_labels = tuple(sorted(set().union(*found)))
 
     def put_version(self, version: KubernetesVersion) -> tuple[PoolId, ...]:
         self._version = version

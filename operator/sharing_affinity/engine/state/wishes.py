@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from weakref import WeakValueDictionary
 
 from sharing_affinity.api import Claim, Pod, RequestSpec
+from sharing_affinity.api.key_inputs import key_likeness
 from sharing_affinity.engine.types import PodKey
 
 
@@ -19,7 +20,7 @@ class Reach:
 
 
 class Setting:
-    """Equal configs in one namespace, which give equal affinity keys."""
+    """Equal configs and pod labels in one namespace, which give equal affinity keys."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -36,14 +37,22 @@ class Wishes(dict[PodKey, Wish]):
         """``find`` gives a pod and its unallocated claims."""
         super().__init__()
         self._find = find
+        self._key_labels: Sequence[str] = ()
         self._reaches: WeakValueDictionary[Hashable, Reach] = WeakValueDictionary()
         self._settings: WeakValueDictionary[Hashable, Setting] = WeakValueDictionary()
         self._wishes: WeakValueDictionary[Hashable, Wish] = WeakValueDictionary()
 
+    def follow_labels(self, key_labels: Sequence[str]) -> bool:
+        """Tell pods apart by these labels from now on. Returns whether that is a change."""
+        if changed := key_labels != self._key_labels:
+            self._key_labels = key_labels
+            self.clear()
+        return changed
+
     def __missing__(self, key: PodKey) -> Wish:
         pod, claims = self._find(key)
         requests = tuple(
-            (self._reach(spec, pod), self._settings.setdefault((key[0], claim.configs), Setting()))
+            (self._reach(spec, pod), self._setting(claim, pod))
             for claim in claims
             for request in claim.requests
             for _, spec in request.alternatives()
@@ -51,6 +60,10 @@ class Wishes(dict[PodKey, Wish]):
         )
         self[key] = wish = self._wishes.setdefault(requests, Wish(requests))
         return wish
+
+    def _setting(self, claim: Claim, pod: Pod) -> Setting:
+        like = pod.meta.namespace, key_likeness(claim, pod.labels, self._key_labels)
+        return self._settings.setdefault(like, Setting())
 
     def _reach(self, spec: RequestSpec, pod: Pod) -> Reach:
         devices = spec.device_class, spec.selectors, spec.count, frozenset(spec.capacity.items())

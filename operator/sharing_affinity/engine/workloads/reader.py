@@ -26,7 +26,9 @@ from sharing_affinity.api.extended_resources import converting, opts_out, templa
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.workloads import successors
+from sharing_affinity.engine.workloads.held_labels import HeldLabel, held_labels
 from sharing_affinity.engine.workloads.objects import BY_UID, View, WorkloadObjects
+from sharing_affinity.pools import Pool, PoolId
 
 RECENT: Final = 5.0
 """Seconds for which a read serves all questions, except the last one before an eviction."""
@@ -41,6 +43,7 @@ class Stay(StrEnum):
     GROUP = "its whole group would restart"
     OTHER_POD = "its controller would now make a different pod"
     OTHER_CLAIM = "its ResourceClaimTemplate is missing or has changed"
+    OTHER_LABEL = "its replacement may get another value of a sharing affinity key from a pod label"
     UNCONVERTED = "its extended resource would not be converted into an equal claim"
     NEW_VOLUME = "its replacement would need a new ephemeral volume"
     QUOTA = "another pod of its namespace waits for a ResourceClaim, and could take its quota"
@@ -102,8 +105,9 @@ class Workloads:
         classes: Mapping[str, DeviceClass],
         namespaces: Mapping[str, Mapping[str, str]],
         since: float = -inf,
+        pools: Mapping[PoolId, Pool] | None = None,
     ) -> None:
-        self.objects, self._since = objects, since
+        self.objects, self._since, self._pools = objects, since, {} if pools is None else pools
         self._claims, self._classes, self._namespaces = claims, classes, namespaces
         self.awaited: set[Ref] = set()
 
@@ -216,6 +220,8 @@ class Workloads:
             return Stay.UNCONVERTED
         if not all(self._gets_again(pod, entry) for entry in admitted.claims):
             return Stay.OTHER_CLAIM
+        if self.changed_labels(pod) or self.changed_labels(pod, controller.template):
+            return Stay.OTHER_LABEL
         if held is None or alike == admitted:
             pod = admitted
         elif not self._stand_for(held, alike.claims[len(admitted.claims) :]):
@@ -231,6 +237,12 @@ class Workloads:
             return not (claim.owner_pod or claim.meta.deleting)
         made = self.templates(pod.meta.namespace, entry.template)
         return bool(made) and all(_asks(one) == _asks(claim) and not one.meta.deleting for one in made)
+
+    def changed_labels(self, pod: Pod, template: Pod | None = None) -> list[HeldLabel]:
+        """The keys of a pod's claims to which its labels, or those of a template, would give other values."""
+        labels = {**pod.labels, **template.labels} if template else pod.labels
+        claims = filter(None, (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims))
+        return [held for claim in claims for held in held_labels(claim, self._pools) if held.differs(labels)]
 
     def _stand_for(self, held: Claim, entries: Iterable[PodClaim]) -> bool:
         """Whether the templates of a conversion ask for the same devices as kube-scheduler's claim."""

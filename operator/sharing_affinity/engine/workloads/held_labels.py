@@ -1,0 +1,43 @@
+"""Compares the pod labels in a claim's allocation with those of a pod.
+
+They differ if the pod was relabelled, is older than the key, or shares the claim of another pod.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from sharing_affinity.api import Claim
+from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.api.key_inputs import Allocated, stored_labels
+from sharing_affinity.pools import Pool, PoolId
+
+
+class HeldLabel(NamedTuple):
+    """The value that a claim has for a key from a pod label. Empty: it has none."""
+
+    claim: str
+    driver: str
+    extractor: LabelExtractor
+    value: str
+
+    def differs(self, labels: Mapping[str, str]) -> bool:
+        """Whether a pod with these labels would get another value."""
+        return self.extractor.value(labels) != self.value
+
+
+def held_labels(claim: Claim, pools: Mapping[PoolId, Pool]) -> list[HeldLabel]:
+    """Return the keys from pod labels in the locks of a claim."""
+    if (allocation := claim.allocation) is None:
+        return []
+    held = (pools.get((one.driver, one.pool)) for one in allocation.results if not one.admin)
+    extractors = {
+        (pool.driver, one): None for pool in held if pool and pool.label_keys for one in pool.extractors
+    }
+    stored = stored_labels(claim, Allocated(allocation, claim.record))
+    return [
+        HeldLabel(claim.meta.name, driver, one, one.value(stored))
+        for driver, one in extractors
+        if isinstance(one, LabelExtractor)
+    ]
