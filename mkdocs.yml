@@ -100,6 +100,7 @@ nav:
           - tasks/cel.md
           - tasks/change-extractors.md
           - tasks/nvidia.md
+          - tasks/similar-pods.md
           - tasks/network-recipes.md
           - tasks/extended-resources.md
       - Manage capacity:
