@@ -52,7 +52,9 @@ def test_pages_show_the_tested_objects(page, shown):
     blocks = [yaml.safe_load(block) for block in re.findall(r"```yaml[^\n]*\n(.*?)```", text, re.DOTALL)]
 
     tested = [one for recipe in shown for one in recipes.objects(recipe, "SharingAffinityDriver")[-1:]]
-    assert [block for block in blocks if block.get("kind") == "SharingAffinityDriver"] == tested
+    adopted = [block for block in blocks if block.get("kind") == "SharingAffinityDriver"]
+    # tests/long/test_cpu_driver.py takes that driver's object from the page.
+    assert [one for one in adopted if one["metadata"]["name"] != "dra.cpu"] == tested
     templates = [block for block in blocks if block.get("kind") == "ResourceClaimTemplate"]
     for template, recipe in zip(templates, (one for one in shown if one != EXAMPLE), strict=True):
         assert template["spec"] in [one["spec"] for one in recipes.objects(recipe, "ResourceClaimTemplate")]
