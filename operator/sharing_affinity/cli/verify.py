@@ -8,10 +8,14 @@ _EPILOG = """\
 examples:
   sharing-affinity verify --driver nic.example.com -f a.yaml b.yaml
   sharing-affinity verify --driver nic.example.com -f claims.yaml --yes
+  sharing-affinity verify --driver dra.cpu
 
 The files have claims, templates, or only the parameters for the driver. Two of
 them must have different settings, which no other pod should use. The test uses
 the DeviceClass, selectors, tolerations and capacity requests of the claims.
+
+With one configuration or none, the command tests a key with a podLabel, or
+else shareWithin. It chooses the labels and namespaces of its pods itself.
 
 Exit code: 0 if the driver works, 1 if something is wrong or the test cannot
 finish.
@@ -31,7 +35,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     add = parser.add_argument
     add("--driver", required=True, metavar="NAME", help="name of the DRA driver")
-    _arguments.add_files(parser, "configurations for the driver")
+    _arguments.add_files(parser, "configurations for the driver", required=False)
     add("--device-class", metavar="NAME", help="DeviceClass to use (default: that of the claims)")
     add("--image", help="image of the pods, with the program sleep (default: the operator's)")
     add(

@@ -13,6 +13,7 @@ from harness.adopted import is_ready
 from harness.operator import SUBNET, command, eventually
 
 from e2e.errors import ApiError
+from sharing_affinity.api import names
 from sharing_affinity.checks.verify import planning, trial
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.command_client import CommandClient
@@ -22,6 +23,7 @@ from sharing_affinity.runtime.kube.login import Login
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
 FLAGS = ("--fence-settle=0", "--cool-down=1")
 STEPS = ["start", "share", "separate", "take over", "refuse"]
+TIER = {"name": "tier", "podLabel": "example.com/tier"}
 MERGE = "application/merge-patch+json"
 
 
@@ -80,11 +82,11 @@ def kubelet(site):
     played.join()
 
 
-def adopt(site, node, devices, counters=()):
+def adopt(site, node, devices, counters=(), extractors=(SUBNET,), **spec):
     for raw in gpus.slices(devices, counters, node, site.driver):
         body = {"metadata": {"name": raw["metadata"]["name"]}, "spec": raw["spec"]}
         site.create_cluster("/apis/resource.k8s.io/v1/resourceslices", body)
-    site.declare(SUBNET)
+    site.declare(*extractors, **spec)
     eventually("the driver to be ready", lambda: is_ready(site))
 
 
@@ -99,8 +101,9 @@ def verify(site, folder, *flags, run=command, **request):
     return done.returncode, json.loads(done.stdout), done.stderr
 
 
-def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path):
-    adopt(site, kubelet.node, gpus.by_memory(2))
+@pytest.mark.parametrize("labels", [[], pytest.param([TIER], marks=pytest.mark.long)], ids=["plain", "label"])
+def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path, labels):
+    adopt(site, kubelet.node, gpus.by_memory(2), extractors=[SUBNET, *labels])
     kubelet.instead["forced"] = kubelet.refuse
 
     code, answer, progress = verify(site, tmp_path, "--yes", capacity={"requests": {"memory": "10Gi"}})
@@ -108,6 +111,32 @@ def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path):
     assert [(f["check"], f["verdict"]) for f in answer["findings"]] == [(s, "ok") for s in STEPS], answer
     assert code == 0
     assert "memory=10Gi" in progress
+
+
+@pytest.mark.parametrize(
+    ("keys", "differs"),
+    [
+        pytest.param(
+            {"extractors": [TIER]}, "with another value of label example.com/tier", marks=pytest.mark.long
+        ),
+        ({"extractors": [], "shareWithin": "Namespace"}, "of another namespace"),
+    ],
+    ids=["label", "namespace"],
+)
+def test_one_device_and_no_file(site, kubelet, keys, differs):
+    """The driver would accept the pod of the last step, because it has the same settings."""
+    adopt(site, kubelet.node, gpus.by_memory(1), **keys)
+
+    flags = ("--driver", site.driver, "--image=none", "--yes", "-o", "json")
+    done = command(site.cluster.kubeconfig, "verify", *flags)
+
+    assert done.returncode == 0, done.stdout + done.stderr
+    findings = json.loads(done.stdout)["findings"]
+    assert [finding["verdict"] for finding in findings] == ["ok"] * 4 + ["unknown"]
+    assert findings[2]["found"] == f"a pod {differs} waits"
+    assert findings[4]["found"].startswith("does not apply")
+    left = [one["metadata"]["name"] for one in site.cluster.request("GET", "/api/v1/namespaces")["items"]]
+    assert not [name for name in left if name in done.stderr.split() and name.startswith(names.VERIFY)]
 
 
 @pytest.mark.long

@@ -99,6 +99,9 @@ def test_who_else_uses_the_devices() -> None:
     free = [ours, o.allocated(o.claim("two", "a"), "eth2"), o.claim("three", "a")]
     held = ours["status"]["allocation"]
     assert not planning.used_by_others(free, "verify", held)
+    assert not planning.used_by_others(
+        [o.allocated(o.claim("own", namespace="verify-other"))], "verify", held
+    )
     assert planning.used_by_others([*free, o.allocated(o.claim("four", "a"))], "verify", held)
 
 

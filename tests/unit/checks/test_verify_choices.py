@@ -170,6 +170,77 @@ def test_a_full_node_does_not_use_up_the_attempts(plan):
     assert plan([*objects, o.node("node-b"), *gpus.slices(nics("eth1"), pool="node-b")]).node == "node-b"
 
 
+TIER, TEAM = ({"name": name, "podLabel": f"example.com/{name}"} for name in ("tier", "team"))
+
+
+def cpus(*extractors, **spec):
+    """One device. A claim without a capacity request takes all of it."""
+    device = {"name": "numa0", "allowMultipleAllocations": True, "capacity": {"cpu": {"value": "2"}}}
+    return adopted([device], extractors=extractors, **spec)
+
+
+@pytest.mark.parametrize(
+    ("default", "accepted", "expected"),
+    [
+        (None, None, ["verify-a", "verify-b"]),
+        ("none", None, ["verify-a", "verify-b"]),
+        ("verify-a", None, ["verify-a", "verify-b"]),
+        (None, ["a b", "offline", "online"], ["offline", "online"]),
+        ("none", ["none", "offline", "online"], ["offline", "online"]),
+        ("none", ["none", "online"], ["online", "none"]),
+        ("n/a", ["n/a", "online"], ["online", ""]),
+    ],
+)
+def test_a_label_needs_no_file(default, accepted, expected):
+    tier = TIER | ({"default": default} if default else {})
+    objects = cpus(tier, **{"acceptedValues": {"tier": accepted}} if accepted else {})
+    test = planning.plan(objects, o.DRIVER, [], None)
+    labels = [test.pod("any", "", config)["metadata"]["labels"] for config in (0, 1)]
+    assert labels == [{TIER["podLabel"]: value} for value in expected]
+    assert test.devices() == "numa0 cpu=1"
+
+
+@pytest.mark.parametrize(
+    ("objects", "configs", "policy"),
+    [
+        (cpus(o.SUBNET, TIER, shareWithin="Namespace"), [A, B], ""),
+        (cpus(o.SUBNET, TIER, shareWithin="Namespace"), [A], "label example.com/tier"),
+        (cpus(o.SUBNET | {"default": "a"}, TIER), [], "label example.com/tier"),
+        (cpus(TIER), [A, B], "label example.com/tier"),
+        (cpus(TEAM, TIER), [], "label example.com/team"),
+        (cpus(TEAM, TIER, acceptedValues={"team": ["one"]}), [], "label example.com/tier"),
+        (cpus(TIER, TIER | {"name": "z"}, acceptedValues={"z": ["x", "y"]}), [], "label example.com/tier"),
+        (cpus(TIER, acceptedValues={"tier": ["one"]}, shareWithin="Namespace"), [], "namespace"),
+        (cpus(TIER | {"preferred": True}, shareWithin="Namespace"), [], "namespace"),
+        (cpus(o.SUBNET, shareWithin="Namespace"), [A], "namespace"),
+        (cpus(shareWithin="Namespace"), [], "namespace"),
+    ],
+)
+def test_the_pods_differ_in_one_way(objects, configs, policy):
+    test = planning.plan(objects, o.DRIVER, configs, None)
+    assert test.policy().endswith(policy)
+    differences = [
+        test.parameters(0) != test.parameters(1),
+        len(test.labels[0].items() ^ test.labels[1].items()) // 2,
+        test.namespace("first", 0) != test.namespace("first", 1),
+    ]
+    assert differences == [not policy, "label" in policy, policy == "namespace"]
+
+
+@pytest.mark.parametrize(
+    ("objects", "configs", "said"),
+    [
+        (cpus(o.SUBNET, TIER), [], "values for subnet: none has one for driver [a-z.]+$"),
+        (cpus(o.SUBNET, TIER), [A, {"kind": "Other"}], "configuration 2: no value for subnet$"),
+        (cpus(o.SUBNET, shareWithin="Namespace"), [A, o.nic("a", mtu=9000)], "subnet: all have the same"),
+        (cpus(TIER, acceptedValues={"tier": ["one"]}), [], "accepts fewer than two values for tier"),
+    ],
+)
+def test_labels_and_namespaces_hide_no_mistake(objects, configs, said):
+    with pytest.raises(CommandError, match=said):
+        planning.plan(objects, o.DRIVER, configs, None)
+
+
 PREFERRED = {**o.PKEY, "preferred": True}
 
 
@@ -186,7 +257,7 @@ PREFERRED = {**o.PKEY, "preferred": True}
         (adopted(nics("a"), node=o.node(allocatable={"pods": "1"})), None, "a second pod would wait"),
         ([*adopted(PARTITIONS[:5], COUNTERS), HELD], None, "has pods that use them"),
         (adopted([]), None, "has no devices with sharing affinity"),
-        (adopted(nics("a"), extractors=[], shareWithin="Namespace"), None, "has no extractors"),
+        (adopted(nics("a"), extractors=[]), None, "has no shareWithin, and no extractors"),
         (adopted(nics("a"), extractors=[PREFERRED]), None, "only preferred ones"),
         (
             adopted(nics("a"), extractors=[o.SUBNET, PREFERRED]),

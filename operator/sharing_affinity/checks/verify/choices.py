@@ -77,9 +77,9 @@ class Choices:
     def find(self, given: Sequence[Sample], device_class: str) -> Iterator[Choice]:
         matching = FencedClasses().find(tuple(self._classes.values()), self._pools)
         usable = samples.with_classes(given, self._driver, self._classes, matching, device_class)
-        for extractors in dict.fromkeys(pool.extractors for pool in self._pools):
+        for extractors, pool in {pool.extractors: pool for pool in self._pools}.items():
             try:
-                pairs = samples.pairs(usable, self._classes, self._driver, extractors)
+                pairs = samples.pairs(usable, self._classes, pool)
             except CommandError as error:
                 self.note(Obstacle.SETTINGS, str(error), error.code)
                 continue
@@ -126,7 +126,7 @@ class Choices:
 
 def _testable(driver: str, published: Sequence[Pool]) -> tuple[Pool, ...]:
     usable = [pool for pool in published if pool.affinity and pool.usable and pool.devices]
-    keyed = tuple(pool for pool in usable if pool.extractors)
+    keyed = tuple(pool for pool in usable if pool.extractors or pool.by_namespace)
     if not usable:
         cause = next((f" (pool {p.name}: {describe(p)})" for p in published if p.affinity and p.message), "")
         problem = (
@@ -135,7 +135,7 @@ def _testable(driver: str, published: Sequence[Pool]) -> tuple[Pool, ...]:
     elif not any(device.device.allow_multiple for pool in usable for device in pool.devices):
         problem = "has no shareable devices (allowMultipleAllocations), so there is nothing to test"
     elif not keyed:
-        problem = "has no extractors, or only preferred ones, so no settings keep pods apart"
+        problem = "has no shareWithin, and no extractors or only preferred ones, so no pods are kept apart"
     else:
         return keyed
     raise CommandError(f"driver {driver} {problem}", FINDINGS)

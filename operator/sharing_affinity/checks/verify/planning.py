@@ -17,6 +17,7 @@ from typing import Any, Final
 from sharing_affinity.api import names
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
+from sharing_affinity.api.pod_labels import NO_LABELS, Labels
 from sharing_affinity.checks.verify import samples
 from sharing_affinity.checks.verify.choices import Choice, Choices, Obstacle
 from sharing_affinity.checks.verify.samples import as_sample
@@ -31,13 +32,16 @@ LIFETIME: Final = 900
 """Seconds after which a pod ends and frees its devices, even if this command was killed."""
 REHEARSALS: Final = 50
 """The most choices of a device that the engine plays. Each evaluates a new selector on every device."""
+OTHER_NAMESPACE: Final = "-other"
+"""The suffix of the second namespace, for a test of ``shareWithin``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """All pods run on ``node``. The two ``configs`` have different settings: samples, or parameters alone.
+    """All pods run on ``node``. There are two sorts of pods, with ``configs``: samples, or parameters alone.
 
-    ``requests`` has the fields of the request for each. ``allocation`` is what the first pod will get.
+    ``requests`` has the fields of the request for each, and ``labels`` the labels of its pods.
+    ``allocation`` is what the first pod will get.
     """
 
     driver: str
@@ -46,6 +50,19 @@ class Plan:
     configs: tuple[Any, Any]
     requests: tuple[JSON, JSON] = ({}, {})
     allocation: Mapping[str, Any] = field(default_factory=dict)
+    labels: tuple[Labels, Labels] = (NO_LABELS, NO_LABELS)
+    other_namespace: bool = False
+    """The second sort of pod has a namespace of its own."""
+
+    def policy(self) -> str:
+        """Describe the second sort of pod, if its settings are those of the first. Empty otherwise."""
+        if self.other_namespace:
+            return "of another namespace"
+        changed = [name for name, value in self.labels[1].items() if value != self.labels[0][name]]
+        return f"with another value of label {changed[0]}" if changed else ""
+
+    def namespace(self, first: str, config: int) -> str:
+        return first + OTHER_NAMESPACE if config and self.other_namespace else first
 
     def parameters(self, config: int) -> tuple[Any, ...]:
         return as_sample(self.configs[config]).configs
@@ -69,7 +86,7 @@ class Plan:
             "spec": {"devices": {"requests": [request], "config": configs}},
         }
 
-    def pod(self, name: str, image: str) -> JSON:
+    def pod(self, name: str, image: str, config: int = 0) -> JSON:
         """A pod that sleeps, with the claim of the same name."""
         container = {
             "name": "main",
@@ -95,7 +112,8 @@ class Plan:
         fields = [{"key": "metadata.name", "operator": "In", "values": [self.node]}]
         required = {"nodeSelectorTerms": [{"matchFields": fields}]}
         spec["affinity"] = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
-        return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+        metadata = {"name": name, "labels": dict(self.labels[config])}
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
 def read(files: Iterable[str], driver: str) -> list[Any]:
@@ -170,23 +188,25 @@ def _plan_of(driver: str, choice: Choice, count: int) -> Plan:
         for sample, amounts in zip(choice.pair, choice.amounts, strict=True)
     )
     a, b = (sample.configs[0] if len(sample.configs) == 1 else sample for sample in choice.pair)
-    return Plan(driver, choice.pair[0].device_class, choice.node, (a, b), (first, second))
+    one, other = choice.pair
+    test = Plan(driver, one.device_class, choice.node, (a, b), (first, second))
+    return replace(test, labels=(one.labels, other.labels), other_namespace=other.other_namespace)
 
 
 @contextmanager
 def _pending(engine: Engine, test: Plan, config: int) -> Iterator[Decision]:
     """Decide on a new pod of the test. It holds its devices until the block ends."""
-    name = str(uuid.uuid4())
-    objects = (test.claim(name, config), test.pod(name, ""))
+    name, namespace = str(uuid.uuid4()), test.namespace(names.VERIFY, config)
+    objects = (test.claim(name, config), test.pod(name, "", config))
     for raw in objects:
-        metadata = {"name": name, "namespace": names.VERIFY, "uid": f"{raw['kind']}-{name}"}
+        metadata = {**raw["metadata"], "namespace": namespace, "uid": f"{raw['kind']}-{name}"}
         engine.observe(Applied({**raw, "metadata": metadata}), offline.EPOCH)
-    decision = offline.decide(engine, (names.VERIFY, name))
+    decision = offline.decide(engine, (namespace, name))
     if isinstance(decision, Placed):
         engine.assume(decision)
     yield decision
     for kind in ("Pod", "ResourceClaim"):
-        engine.observe(Gone(kind, names.VERIFY, name, f"{kind}-{name}"), offline.EPOCH)
+        engine.observe(Gone(kind, namespace, name, f"{kind}-{name}"), offline.EPOCH)
 
 
 def conflicting(allocation: Mapping[str, Any], *parameters: Any) -> JSON:
@@ -205,8 +225,9 @@ def conflicting(allocation: Mapping[str, Any], *parameters: Any) -> JSON:
 
 
 def used_by_others(claims: Iterable[JSON], namespace: str, allocation: Mapping[str, Any]) -> bool:
-    """Whether a claim of another namespace has one of the devices."""
-    others = (claim.get("status") or {} for claim in claims if claim["metadata"]["namespace"] != namespace)
+    """Whether a claim outside of the test's namespaces has one of the devices."""
+    own = (namespace, namespace + OTHER_NAMESPACE)
+    others = (claim.get("status") or {} for claim in claims if claim["metadata"]["namespace"] not in own)
     used = {device for status in others for device in _devices(status.get("allocation") or {})}
     return not used.isdisjoint(_devices(allocation))
 

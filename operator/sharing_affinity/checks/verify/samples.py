@@ -8,13 +8,16 @@ from dataclasses import dataclass, field, replace
 from itertools import permutations
 from typing import Any
 
-from sharing_affinity.api import DeviceClass, DeviceConfig, Extractor, KeyMap, Quantity
+from sharing_affinity.api import DeviceClass, DeviceConfig, KeyMap, Quantity
 from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.pod_labels import Labels
 from sharing_affinity.api.taints import Toleration
-from sharing_affinity.command_errors import CommandError
+from sharing_affinity.checks.verify import labels
+from sharing_affinity.command_errors import FINDINGS, CommandError
 from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract, in_scope_configs
 from sharing_affinity.manifests.documents import located, read_parameters
 from sharing_affinity.manifests.request_keys import CLAIM_KINDS, parse
+from sharing_affinity.pools import Pool
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +29,9 @@ class Sample:
     selectors: tuple[str, ...] = ()
     tolerations: tuple[Toleration, ...] = ()
     capacity: Mapping[str, Quantity] = field(default_factory=dict)
+    labels: Labels = field(default_factory=dict)
+    """The labels of its pod."""
+    other_namespace: bool = False
 
 
 Pair = tuple[Sample, Sample]
@@ -56,11 +62,11 @@ def with_classes(
 ) -> list[Sample]:
     """Give each sample one of the ``matching`` DeviceClasses, and drop the requests for other drivers.
 
-    If no request is left, the parameters alone count.
+    If no request is left, the parameters alone count. Without any, there is one request without a config.
     """
     ours = [s for s in samples if s.device_class in matching or (s.configs and s.device_class not in known)]
     found = []
-    for sample in ours or [Sample(s.configs) for s in samples if s.configs]:
+    for sample in ours or [Sample(s.configs) for s in samples if s.configs] or [Sample(())]:
         own = sample.device_class in matching
         choice = [wanted] if wanted else [sample.device_class] if own else [*matching]
         if len(choice) != 1 or choice[0] not in matching:
@@ -72,31 +78,41 @@ def with_classes(
     return found
 
 
-def pairs(
-    samples: Sequence[Sample],
-    classes: Mapping[str, DeviceClass],
-    driver: str,
-    extractors: Sequence[Extractor],
-) -> list[Pair]:
-    """Find the pairs that the extractors tell apart. Raises `CommandError` if there is none."""
+def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: Pool) -> list[Pair]:
+    """Find the pairs that the pool keeps apart. Raises `CommandError` if there is none.
+
+    A pair differs in one way only: in its settings, or else in one label, or else in its namespace.
+    """
+    driver, (usual, other) = pool.driver, labels.choose(pool)
+    samples = [replace(sample, labels=usual) for sample in samples]
     keyed: list[tuple[KeyMap, Sample]] = []
     problems, evaluator = [], CelEvaluator()
     for number, sample in enumerate(samples, 1):
         own = (DeviceConfig(FROM_CLAIM, (), driver, json.dumps(config)) for config in sample.configs)
         scope = in_scope_configs((*classes[sample.device_class].configs, *own), driver, "")
-        match extract(extractors, scope, evaluator):
+        match extract(pool.extractors, scope, evaluator, usual):
             case Extracted(keys):
                 keyed += [] if (keys, sample) in keyed else [(keys, sample)]
             case Unsatisfied(missing):
                 problems.append(f"configuration {number}: no value for {', '.join(missing)}")
             case error:
                 problems.append(f"configuration {number}: {error.message}")
-    if len({keys for keys, _ in keyed}) < 2:
-        named = ", ".join(extractor.name for extractor in extractors)
-        given = "all have the same" if keyed else f"none has one for driver {driver}"
-        problems.insert(0, f"give two configurations with different values for {named}: {given}")
-        raise CommandError("\n".join(problems))
     different = [(a, b) for (of_a, a), (of_b, b) in permutations(keyed, 2) if of_a != of_b]
+    named = ", ".join(one.name for one in pool.extractors if one.name not in pool.label_keys)
+    # Different configs with equal keys can show a wrong extractor. A test of something else would hide that.
+    if not different and not (named and (problems or any(s.configs != samples[0].configs for s in samples))):
+        if other:
+            different = [(one, replace(one, labels={**usual, **other})) for _, one in keyed]
+        elif pool.by_namespace:
+            different = [(one, replace(one, other_namespace=True)) for _, one in keyed]
+    if not different and not named:
+        problem = f"accepts fewer than two values for {', '.join(pool.label_keys)}, so no pods are kept apart"
+        raise CommandError(f"driver {driver} {problem}", FINDINGS)
+    if not different:
+        is_given = any(sample.configs or classes[sample.device_class].configs for sample in samples)
+        given = "all have the same" if keyed and is_given else f"none has one for driver {driver}"
+        first = f"give two configurations with different values for {named}: {given}"
+        raise CommandError("\n".join((first, *(problems if is_given else ()))))
     # Claims may select one device for each setting. Then the test does without their selectors.
     loose = [(replace(a, selectors=()), replace(b, selectors=())) for a, b in different]
     return different + [pair for pair in loose if pair not in different]

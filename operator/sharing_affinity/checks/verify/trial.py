@@ -80,12 +80,11 @@ async def check(
         if hasattr(signal, name):
             signal.signal(getattr(signal, name), signal.default_int_handler)
     try:
-        await client.request("POST", NAMESPACES.path, body={"metadata": {"name": trial.namespace}})
+        for namespace in trial.namespaces:
+            await client.request("POST", NAMESPACES.path, body={"metadata": {"name": namespace}})
         return await trial.run(yes)
     finally:
-        trial.say(f"deleting namespace {trial.namespace}")
-        if not await trial.delete(NAMESPACES, trial.namespace):
-            trial.say("the namespace still exists; 'kubectl describe namespace' says why")
+        await asyncio.gather(*map(trial.delete_namespace, trial.namespaces))
 
 
 async def _operator_image(client: Client) -> str:
@@ -97,7 +96,7 @@ async def _operator_image(client: Client) -> str:
 
 @dataclass(slots=True)
 class Trial:
-    """The test's objects, in a namespace of its own."""
+    """The test's objects, in namespaces of its own."""
 
     client: Client
     plan: planning.Plan
@@ -105,6 +104,13 @@ class Trial:
     namespace: str = field(default_factory=lambda: f"{names.VERIFY}-{uuid.uuid4().hex[:6]}")
     _first: Mapping[str, Any] = field(default_factory=dict, init=False)
     """The allocation that the first pod had."""
+
+    @property
+    def namespaces(self) -> list[str]:
+        return sorted({self.namespace, self._namespace_of("other")})
+
+    def _namespace_of(self, name: str) -> str:
+        return self.plan.namespace(self.namespace, int(name == "other"))
 
     async def run(self, force: bool) -> list[Finding]:
         """Take the steps, up to the first that is not ok."""
@@ -150,19 +156,22 @@ class Trial:
         return WRONG, f"pod second: {second.message}", "read the driver's log"
 
     async def _separate(self) -> Verdict:
-        self.say("deleting the first pod, starting one with other settings")
+        differs = self.plan.policy() or "with other settings"
+        self.say(f"deleting the first pod, starting one {differs}")
         await self._end("first")
         await self.start("other", 1)
         other = await self._until("other", lambda seen: seen.waits or bool(seen.allocation))
         if not other.allocation:
-            return OK, "a pod with other settings waits", ""
+            return OK, f"a pod {differs} waits", ""
         await self._beside("other", other, "second")
-        return WRONG, "pod other: it got devices that a pod with other settings uses", self._doctor
+        return WRONG, f"pod other: it got devices that a pod {differs} uses", self._doctor
 
     async def _take_over(self) -> Verdict:
         self.say("deleting the second pod")
         await self._end("second")
         other = await self._decided("other")
+        if not other.prepared and self.plan.policy():
+            raise _InconclusiveError(f"pod other: {other.message}", "read the driver's log")
         if not other.prepared:
             remedy = "give these settings first; if 'start' is ok then, the driver does not reset its devices"
             raise _InconclusiveError(f"pod other: {other.message}", remedy)
@@ -171,6 +180,8 @@ class Trial:
         return OK, "it got the devices when the others had ended", ""
 
     async def _refuse(self, force: bool) -> Verdict:
+        if differs := self.plan.policy():
+            return UNKNOWN, f"does not apply: only the operator refuses a pod {differs}", ""
         if not force:
             return UNKNOWN, "not tested: does the driver refuse other settings?", "add --yes"
         if any(result.get("bindingConditions") for result in self._first["devices"]["results"]):
@@ -198,13 +209,14 @@ class Trial:
     async def start(self, name: str, config: int) -> None:
         """Create a claim and its pod."""
         await self._create(CLAIMS, self.plan.claim(name, config))
-        await self._create(PODS, self.plan.pod(name, self.image))
+        await self._create(PODS, self.plan.pod(name, self.image, config))
 
     async def _create(self, kind: Kind, body: Any) -> Any:
+        path = replace(kind, within=self._namespace_of(body["metadata"]["name"])).path
         deadline = time.monotonic() + PATIENCE
         while True:
             try:
-                return await self.client.request("POST", replace(kind, within=self.namespace).path, body=body)
+                return await self.client.request("POST", path, body=body)
             except ApiError as error:
                 if time.monotonic() > deadline or not any(text in error.message for text in _NOT_YET):
                     raise
@@ -212,7 +224,7 @@ class Trial:
 
     async def delete(self, kind: Kind, name: str) -> bool:
         """Delete an object, also if the API server is away for a moment. Returns whether it is gone."""
-        path, deadline = kind.item(self.namespace, name), time.monotonic() + PATIENCE
+        path, deadline = kind.item(self._namespace_of(name), name), time.monotonic() + PATIENCE
         method = "DELETE"
         while time.monotonic() < deadline:
             try:
@@ -226,6 +238,11 @@ class Trial:
                 return True
             await asyncio.sleep(0.5)
         return False
+
+    async def delete_namespace(self, name: str) -> None:
+        self.say(f"deleting namespace {name}")
+        if not await self.delete(NAMESPACES, name):
+            self.say("the namespace still exists; 'kubectl describe namespace' says why")
 
     async def _end(self, pod: str) -> None:
         if not await self.delete(PODS, pod):
@@ -260,9 +277,10 @@ class Trial:
 
     async def _outcome(self, name: str) -> Outcome:
         # The claim comes last: what the Events say of the kubelet then has its allocation.
-        events = (await self.client.request("GET", replace(EVENTS, within=self.namespace).path))["items"]
-        pod = await snapshot.get(self.client, PODS.item(self.namespace, name))
-        claim = await snapshot.get(self.client, CLAIMS.item(self.namespace, name))
+        namespace = self._namespace_of(name)
+        events = (await self.client.request("GET", replace(EVENTS, within=namespace).path))["items"]
+        pod = await snapshot.get(self.client, PODS.item(namespace, name))
+        claim = await snapshot.get(self.client, CLAIMS.item(namespace, name))
         return outcomes.of(pod, claim, events)
 
     async def _beside(self, pod: str, seen: Outcome, holder: str) -> None:
@@ -294,7 +312,7 @@ class Trial:
         await asyncio.sleep(SETTLE)
         if await self._shared(held):
             return False
-        await self._create(PODS, self.plan.pod(name, self.image))
+        await self._create(PODS, self.plan.pod(name, self.image, config))
         return True
 
     async def _shared(self, held: Any) -> bool:
