@@ -62,7 +62,7 @@ def test_examples_come_before_all_flags(cli, command):
         "locks [options]",
         "explain [KIND [NAME] ...] [options]",
         "drain device POOL/DEVICE [options]",
-        "verify --driver NAME -f FILE [FILE ...] [options]",
+        "verify --driver NAME [options]",
         "eval (-e CEL | -f FILE | --stdin) [options]",
         "extractors status --driver NAME [options]",
     ],
