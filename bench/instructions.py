@@ -2,7 +2,7 @@
 
     python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--single] [--replicas 10]
                                  [--priorities] [--keeps-setting] [--whole] [--nodes 100]
-                                 [--other-nodes NODES] [--python PYTHON] [--keep FOLDER]
+                                 [--label] [--other-nodes NODES] [--python PYTHON] [--keep FOLDER]
 
 The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
 the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
@@ -22,6 +22,9 @@ without bounds, in this checkout or the other. The target is 1.1, also for the d
 With `--keeps-setting`, a pod has used each NIC before. Three workloads need a setting that NICs still have,
 and three need a new one. It is compared with the same events without `keepsSetting`, in this checkout or the
 other. The target is 1.1 for a pod. With `--whole`, a pod takes a whole NIC, so no pod joins a lock.
+
+With `--label`, a SharingAffinityDriver declares the keys, and pods have one of three values of a label. It is
+compared with the same events without a key for that label, in this checkout or the other. The target is 1.05.
 
 With `--other-nodes`, only the number of nodes differs between the sides. The target is 1.2 for a decision.
 """
@@ -53,6 +56,8 @@ TARGETS = {"pod with a claim": 0.7, "event of another pod": 0.4}
 DECISION, END = "its decision", "its start and end"
 WITH_BOUNDS = dict.fromkeys((*TARGETS, DECISION), 1.1)
 WITH_LAST_SETTINGS = {"pod with a claim": 1.1}
+WITH_LABEL = {"pod with a claim": 1.05}
+TIER = {"name": "tier", "podLabel": "example.com/tier", "default": "none"}
 WITH_OTHER_NODES = {DECISION: 1.2}
 MARKS = """#include <valgrind/callgrind.h>
 void begin(void) { CALLGRIND_START_INSTRUMENTATION; CALLGRIND_ZERO_STATS; }
@@ -73,6 +78,9 @@ class Setup(NamedTuple):
     used_before: bool = False
     """Whether a pod has used each NIC before the counted pods come."""
     keeps_setting: bool = False
+    labelled: bool = False
+    """Whether pods have the label, and a SharingAffinityDriver has the extractors in place of the slices."""
+    label_key: bool = False
 
 
 class Count(NamedTuple):
@@ -91,6 +99,7 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--priorities", action="store_true", help="give the cluster a PriorityClass")
     parser.add_argument("--single", action="store_true", help="use pods that do not spread")
     parser.add_argument("--keeps-setting", action="store_true", help="compare with and without keepsSetting")
+    parser.add_argument("--label", action="store_true", help="compare with and without a podLabel key")
     parser.add_argument("--whole", action="store_true", help="let each pod take a whole NIC")
     parser.add_argument("--nodes", type=int, default=NODES, help="every fifth has NICs (default: 100)")
     parser.add_argument("--other-nodes", type=int, metavar="NODES", help="compare with this many nodes")
@@ -100,6 +109,8 @@ def main(argv: Sequence[str]) -> int:
     args = parser.parse_args(argv)
     if any(nodes is not None and nodes < NODES for nodes in (args.nodes, args.other_nodes)):
         parser.error(f"give at least {NODES} nodes")
+    if args.label and (args.keeps_setting or args.bounds is not None):
+        parser.error("--label cannot be combined with --bounds or --keeps-setting")
     this, that, targets = sides(args)
     if missing := [program for program in ("valgrind", "cc") if not shutil.which(program)]:
         remedy = "On Debian and Ubuntu, run: apt-get install valgrind gcc libc6-dev"
@@ -126,9 +137,11 @@ def sides(args: argparse.Namespace) -> tuple[Setup, Setup, dict[str, float]]:
     keeps = args.keeps_setting
     this = Setup(
         args.nodes, args.replicas, args.bounds, args.single, args.priorities, args.whole, keeps, keeps
-    )
+    )._replace(labelled=args.label, label_key=args.label)
     if args.other_nodes:
         return this, this._replace(nodes=args.other_nodes), WITH_OTHER_NODES
+    if args.label:
+        return this, this._replace(label_key=False), WITH_LABEL
     targets = WITH_BOUNDS if args.bounds is not None else WITH_LAST_SETTINGS if keeps else TARGETS
     return this, this._replace(limit=None, keeps_setting=False), targets
 
@@ -154,6 +167,8 @@ def cluster(setup: Setup) -> Iterator[tuple[str, Json]]:
             "ADDED",
             objects.affinity_driver([], lockLimits={"default": limit}, acceptedValues={"subnet": VALUES}),
         )
+    if setup.labelled:
+        yield "ADDED", objects.affinity_driver([objects.SUBNET, *[TIER] * setup.label_key])
     yield "ADDED", objects.device_class()
     for index, name in enumerate(map(node_name, range(setup.nodes))):
         yield "ADDED", objects.node(name, allocatable={"cpu": "64", "memory": "256Gi", "pods": "250"})
@@ -161,7 +176,8 @@ def cluster(setup: Setup) -> Iterator[tuple[str, Json]]:
             metadata = objects.metadata_slice(pool=name)
             if setup.keeps_setting:
                 metadata["spec"]["keepsSetting"] = True
-            yield "ADDED", metadata
+            if not setup.labelled:
+                yield "ADDED", metadata
             yield "ADDED", device_slice(name)
 
 
@@ -188,6 +204,9 @@ def arrivals(workload: int, setup: Setup) -> list[tuple[str, Json]]:
         if setup.single:
             del pod["metadata"]["ownerReferences"]
             pod["spec"].pop("affinity", None)
+        if setup.labelled:
+            # Pods with equal subnets have equal labels, so both sides can choose the same devices.
+            pod["metadata"]["labels"][TIER["podLabel"]] = f"tier-{workload % 3}"
         name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         owner = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
         raw = claim(f"{name}-nic", VALUES[workload if setup.used_before else workload % 3])

@@ -16,6 +16,7 @@ replicas:   equal pods belong to one ReplicaSet; a quarter of the nodes, in thre
 largest:    the largest nodes are the first by name; a quarter of the nodes.
 mixed:      a model of kube-scheduler places the pods without GPUs; all nodes.
 models:     a third of the pods selects GPU models; a quarter of the nodes.
+labels:     a pod label keeps best-effort pods and others on different GPUs; a quarter of the nodes.
 calls:      function calls for a decision on all nodes, against an eighth of them; first seed.
 cost:       CPU and peak memory of `simulate` on all nodes, in turns with --other; first seed.
 live:       a tenth of the nodes on a real control plane, with and without the operator; first seed.
@@ -45,7 +46,7 @@ from pathlib import Path
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
-from bench._trace import figure, live, product, references, timelines, warm
+from bench._trace import figure, labels, live, product, references, timelines, warm
 from bench._trace.judge import ReplayError, Result, judge, replay
 from bench._trace.workload import Case, DataError, Workload, draw, read_nodes, read_pods
 from bench.operator import checkout
@@ -67,6 +68,7 @@ CASES: Final = {
     "largest": {"default": Case(order="largest"), "multigpu50": Case("multigpu50", order="largest")},
     "mixed": {"default": Case(cpu_pods="bound")},
     "models": {"gpuspec33": Case("gpuspec33", models=True)},
+    "labels": {"qos": Case(settings="qos")},
     "calls": {"default": Case()},
     "cost": {"default": Case()},
     "live": {"default": Case()},
@@ -74,9 +76,8 @@ CASES: Final = {
     "warm": dict.fromkeys(warm.TITLES, Case(pod_list="")),
 }
 TIMED: Final = ("waiting", "warm")
-EVERY: Final = dict.fromkeys(("cases", "departures", "replicas", "largest", "models", *TIMED), 4) | {
-    "live": 10
-}
+_ON_A_QUARTER: Final = ("cases", "departures", "replicas", "largest", "models", "labels", *TIMED)
+EVERY: Final = dict.fromkeys(_ON_A_QUARTER, 4) | {"live": 10}
 PUBLISHED: Final = {
     "default": {"best fit": 93.08, "FGD": 95.39},
     "gpushare100": {"best fit": 85.01, "FGD": 86.90},
@@ -125,6 +126,13 @@ def targets(experiment: str, case: Case, results: Mapping[str, Result]) -> Itera
             yield Target("nodes at half load", ours.nodes_at_half, most=1.15 * fgd.nodes_at_half)
 
 
+def label_targets(found: Mapping[str, labels.Outcome]) -> Iterator[Target]:
+    required, model = found[labels.REQUIRED], found[labels.MODEL]
+    yield Target("required label, mixed GPUs", required.full.mixed, most=0)
+    yield Target("required label, allocated", required.allocated, least=model.allocated - 0.5)
+    yield Target("preferred label, mixed GPUs at half load", found[labels.PREFERRED].half.mixed, most=0)
+
+
 def mean_of(results: Sequence[Result]) -> Result:
     *figures, curves, gpus, all_refused = zip(*results, strict=True)
     allocated, first_refusal, nodes, refused, large = map(fmean, figures)
@@ -169,6 +177,8 @@ class Bench:
             print(f"{title}: {size}, seeds {' '.join(map(str, seeds))}", flush=True)
             if single:
                 found = single(workloads[0])
+            elif experiment == "labels":
+                found = label_targets(labels.compare(workloads, self._options))
             else:
                 means = self._compare(workloads)
                 leads.append(means[OURS].allocated - means["FGD"].allocated)
@@ -325,8 +335,8 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
         parser.error("the experiment cost needs --other")
     if not (selected := select(args)):
         parser.error("these experiments have no such case")
-    if args.figure and not selected.keys() - {"calls", "cost", "live", "waiting"}:
-        parser.error("calls, cost, live and waiting have no figure")
+    if args.figure and not selected.keys() - {"calls", "cost", "labels", "live", "waiting"}:
+        parser.error("calls, cost, labels, live and waiting have no figure")
     if args.figure and not args.figure.parent.is_dir():
         parser.error(f"--figure: the folder {args.figure.parent} does not exist")
     return args

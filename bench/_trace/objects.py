@@ -16,6 +16,7 @@ from bench._trace.workload import MAX_PODS, STEP, WHOLE, Node, Pod, Workload
 JSON = dict[str, Any]
 GPU: Final = "gpu.example.com"
 TOKEN: Final = "token.example.com"
+LABEL: Final = "example.com/tier"
 _DRA: Final = "resource.k8s.io/v1"
 
 
@@ -38,9 +39,11 @@ def allocatable(node: Node) -> dict[str, str]:
 def cluster(workload: Workload) -> Iterator[JSON]:
     """Yield the drivers, their classes, the nodes and their slices."""
     drivers = (GPU, TOKEN) if workload.case.cpu_pods == "claiming" else (GPU,)
-    key = {"name": "setting", "apiGroup": GPU, "kind": "Config", "expression": "parameters.setting"}
+    key: JSON = {"name": "setting", "apiGroup": GPU, "kind": "Config", "expression": "parameters.setting"}
+    if label := workload.case.label:
+        key = {"name": "setting", "podLabel": LABEL, "preferred": label == "preferred"}
     for driver in drivers:
-        keys: JSON = {"sharingAffinity": [key]} if driver == GPU else {}
+        keys: JSON = {"sharingAffinity": [key]} if driver == GPU and label != "absent" else {}
         if workload.case.keeps_setting:
             keys["keepsSetting"] = True
         yield _object("sharingaffinity.dev/v1alpha1", "SharingAffinityDriver", driver, spec=keys)

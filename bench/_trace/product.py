@@ -71,8 +71,12 @@ class Product:
         else:
             self._simulation.claims[NAMESPACE, name] = claim = objects.claim(name, pod)
             claim["metadata"]["ownerReferences"] = [_owner("v1", "Pod", name)]
+            raw = objects.pod(name, pod, resourceClaimName=name)
+            if self._case.label:
+                del claim["spec"]["devices"]["config"]
+                raw["metadata"]["labels"] = {objects.LABEL: pod.setting}
             self._apply(claim)
-            self._create(objects.pod(name, pod, resourceClaimName=name))
+            self._create(raw)
         if place := self._decide(name):
             self._scheduler.add(pod, place)
         else:

@@ -24,6 +24,7 @@ _FOLDER: Final = f"the folder data/csv of {SOURCE}"
 _LOAD: Final = 1.3
 _LOAD_WITH_DEPARTURES: Final = 2.0
 _HELD_LOAD: Final = 0.85
+LabelKey = Literal["absent", "preferred", "required"]
 
 
 class DataError(Exception):
@@ -74,6 +75,8 @@ class Case(NamedTuple):
     models: bool = False
     """Whether the GPU models of nodes and pods count."""
     keeps_setting: bool = False
+    label: LabelKey | None = None
+    """The setting is a label of the pod, and no config. This says whether the driver has a key for it."""
 
 
 @dataclass(frozen=True)

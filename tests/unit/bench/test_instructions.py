@@ -17,3 +17,13 @@ def test_half_of_the_workloads_find_warm_devices_if_the_field_is_set(monkeypatch
     played = _player.play(_player.Player(tmp_path), instructions.script(setup))
     assert len(played["nodes"]) == 12
     assert (played["warm"], played["cold"]) == starts
+
+
+@pytest.mark.parametrize("has_key", [True, False])
+def test_the_label_reaches_the_allocation_only_with_its_key(monkeypatch, tmp_path, has_key):
+    monkeypatch.setattr(_player.ctypes, "CDLL", Mock())
+    player, setup = _player.Player(tmp_path), Setup(replicas=1, labelled=True, label_key=has_key)
+    player.play(list(instructions.cluster(setup)), "")
+    (placed,) = player.play(instructions.arrivals(1, setup), "")
+    last = placed.writes[0].allocation["devices"]["config"][-1]["opaque"]["parameters"]
+    assert last.get("labels") == ({"example.com/tier": "tier-1"} if has_key else None)

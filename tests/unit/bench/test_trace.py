@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 import pytest
 
 from bench import trace
-from bench._trace import product, references
+from bench._trace import labels, neighbours, product, references
 from bench._trace.judge import Host, Place, ReplayError, Result, judge, replay
 from bench._trace.workload import NODE_LIST, SOURCE, Case, Node, Pod, Workload, draw
 
@@ -98,7 +98,7 @@ def test_the_judge_counts_refusals_only_up_to_a_load_of_90_percent():
 
 
 def test_the_judge_and_the_references_import_nothing_of_the_product():
-    own = ("judge", "references", "timed_judge", "timelines", "warm_rules", "workload")
+    own = ("judge", "neighbours", "references", "timed_judge", "timelines", "warm_rules", "workload")
     for name in own:
         source = (product.ROOT / "bench" / "_trace" / f"{name}.py").read_text()
         for module in re.findall(r"^\s*(?:from|import) ([\w.]+)", source, re.MULTILINE):
@@ -175,6 +175,38 @@ def test_replicas_reach_the_engine_as_replicas():
         return {place.node for place in replay(workload, product.Product(workload, product.options_of([])))}
 
     assert (len(nodes(Case())), len(nodes(Case(replicas=True)))) == (1, 3)
+
+
+def test_neighbours_are_counted_among_the_pods_with_a_part_of_a_gpu():
+    easy, other = (HALF._replace(share=250, setting=qos) for qos in ("be", "ls"))
+    pods = [easy, other, other, other, ONE, ONE, ONE, other, easy, other]
+    gpus = [0, 0, 0, 1, 2, 3, 4, 5, 1]
+    workload, places = Workload([LARGE], pods), [*(Place(0, (gpu,)) for gpu in gpus), None]
+    assert neighbours.count(workload, places, 50) == (1, pytest.approx(200 / 3))
+    assert neighbours.count(workload, places) == (2, 75)
+
+
+@pytest.mark.parametrize(
+    ("policy", "allocated", "mixed"),
+    [(labels.MODEL, 75, 1), ("no key", 75, 1), (labels.PREFERRED, 75, 1), (labels.REQUIRED, 62.5, 0)],
+)
+def test_only_a_required_label_refuses_a_pod_for_its_neighbours(policy, allocated, mixed):
+    pods = [ONE, *(HALF._replace(share=250, setting=qos) for qos in ("be", "ls"))]
+    found = labels.play(Workload([SMALL], pods), labels.POLICIES[policy], product.options_of([]))
+    assert (found.allocated, found.full.mixed) == (allocated, mixed)
+
+
+def test_a_preferred_label_reaches_the_engine():
+    workload = Workload([LARGE], [HALF._replace(setting=qos) for qos in ("be", "ls")])
+    found = [labels.play(workload, key, product.options_of([])).half.mixed for key in ("absent", "preferred")]
+    assert found == [1, 0]
+
+
+def test_the_experiment_labels_prints_its_targets(data, capsys):
+    code = trace.main(["labels", "--data", str(data), "--every", "1", "--seeds", "1"])
+    output = capsys.readouterr().out
+    assert code == ("MISSED" in output)
+    assert "met    required label, mixed GPUs: 0.00" in output
 
 
 def test_one_pod_at_a_time_gives_the_places_of_simulate(data):
