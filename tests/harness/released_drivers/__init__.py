@@ -1,0 +1,5 @@
+"""Released DRA drivers that share devices, as processes on the node of a `local` cluster.
+
+Start them only through this package. They use fixed paths of the kubelet and the container runtime, so
+they must run in the node's mount namespace.
+"""
