@@ -310,6 +310,29 @@ def test_pods_move_for_a_rollout_only_if_it_cannot_go_on_by_itself(cli, unavaila
     assert dump.outcome(cli)[0] == moves
 
 
+@pytest.mark.parametrize(
+    ("is_old", "started", "moves"), [(True, None, 0), (True, "2020-01-01T00:00:00Z", 1), (False, None, 1)]
+)
+def test_nothing_moves_for_an_old_pod_that_its_rollout_is_about_to_remove(cli, is_old, started, moves):
+    """The other pod of the Deployment has a device. It is starting, or has long been unready."""
+    dump = Dump("Deployment")
+    served, waiting = holder("api-1", "B", "c/eth1", "16")[:2], holder("api-2", "B", "c/eth1", "16")[:2]
+    del waiting[0]["status"], waiting[1]["spec"]["nodeName"]
+    served[1]["status"] |= {"conditions": [{"type": "Ready", "status": "False"}], "startTime": started}
+    api = workload("Deployment", "api", "api") | {"metadata": o.meta("api", "default")}
+    dump.waiters = [*o.equipped("c", "eth1"), *served, *waiting, api]
+    for (claim, pod), old in ((served, not is_old), (waiting, is_old)):
+        replica_set, _ = makers_of(pod, claim)
+        replica_set["metadata"]["ownerReferences"] = [
+            {"kind": "Deployment", "name": "api", "controller": True}
+        ]
+        pod["metadata"]["labels"] = {"app": "api", HASH: pod["metadata"]["ownerReferences"][0]["name"][-1]}
+        if not old:
+            api["spec"]["template"] = replica_set["spec"]["template"]
+        dump.waiters.append(replica_set)
+    assert dump.outcome(cli)[0] == moves
+
+
 @pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet"])
 @pytest.mark.parametrize(("annotations", "moves"), [({}, 1), ({"karpenter.sh/do-not-disrupt": "true"}, 0)])
 def test_pods_of_a_manifest_have_the_annotations_of_their_template(cli, kind, annotations, moves):

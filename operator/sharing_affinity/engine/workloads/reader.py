@@ -166,6 +166,11 @@ class Workloads:
             return Replicas(workload, pods, 0)
         return None if top.min_available is None else Replicas(workload, pods, top.min_available)
 
+    def is_old(self, pod: Pod) -> bool:
+        """Whether a pod's ReplicaSet is known to have another template than its Deployment."""
+        own, top = self._controller(controller_of(pod)), self._controller(workload_of(pod))
+        return own is not None and top is not None and own.digest != top.digest
+
     # --- the next pod ---
 
     @cached_property

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from math import inf
+
 from sharing_affinity.api import Pod
+from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
 from sharing_affinity.engine.placement.attempt import Attempt
@@ -15,13 +18,24 @@ from sharing_affinity.engine.workloads.reader import Replicas, Workloads
 def is_room_coming(placer: Placer, attempt: Attempt, workloads: Workloads, now: float) -> bool:
     """Whether to wait instead of moving pods. Raises `Abort` and `NotReady`."""
     state, pod = attempt.state, attempt.pod
-    if (rollout := workloads.rollout(pod)) is not None and missing(state, rollout) < 0:
-        return True  # its Deployment will remove an old pod without waiting for this one
+    if _rolls_on(state, workloads, pod, now):
+        return True
     return is_served_soon(placer, state, pod, now) or any(
         (outcome := without(attempt, state.nodes[node], *leaving)) is not None and not outcome.preempted.pods
         for node, leaving in _leaving(state, now).items()
         if node in state.nodes and attempt.fixed(state.nodes[node]) is None
     )
+
+
+def _rolls_on(state: ClusterState, workloads: Workloads, pod: Pod, now: float) -> bool:
+    """Whether the pod's Deployment will remove it, or another old pod, without waiting for it."""
+    if (rollout := workloads.rollout(pod)) is None:
+        return False
+    if lacking := missing(state, rollout):
+        return lacking < 0
+    late = now - state.options.grace
+    is_held_up = any(not one.ready and (parse_time(one.started) or inf) < late for one in rollout.live)
+    return not is_held_up and workloads.is_old(pod)
 
 
 def missing(state: ClusterState, replicas: Replicas) -> int:
