@@ -76,6 +76,16 @@ def test_a_job_that_is_alone_on_its_device_defers_the_verdict(story, node, may_f
     assert bool(verdict(story)) != may_free_a_device
 
 
+@pytest.mark.parametrize(("kind", "may_free_room"), [("Job", True), ("ReplicaSet", False)])
+def test_a_job_with_the_setting_of_the_new_pod_defers_the_verdict(story, kind, may_free_room):
+    story.refuse("web-3", ORDINARY)
+    story.show("Node", {"metadata": {"name": "n4"}, "spec": {}})
+    story.create("batch-1", "c")
+    story.pods["batch-1"]["metadata"]["ownerReferences"] = [{"kind": kind, "uid": "batch"}]
+    story.run("batch-1", "n4")
+    assert bool(verdict(story)) != may_free_room
+
+
 @pytest.mark.parametrize(
     ("ready", "course", "is_true"),
     [("False", "is under way", True), ("True", "is under way", False), ("False", "cannot finish", False)],

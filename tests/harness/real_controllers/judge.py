@@ -181,10 +181,15 @@ def _unexplained(record, workload):
 
 
 def _awaits_a_job(record, pod):
-    """Tell whether only running Jobs lock a node against a pod. Their end may let its rollout finish."""
-    others = [one for one in record.before("Pod") if record.setting(one) != record.setting(pod)]
-    others = [one for one in others if node_of(one) in progress.allowed_nodes(record, pod) and not ends(one)]
-    return bool(set(map(node_of, others)) - {node_of(one) for one in others if not is_of_job(one)})
+    """Tell whether only running Jobs lock a node against a pod, or one has the room beside its own lock.
+
+    Their end may let its rollout finish.
+    """
+    nodes = progress.allowed_nodes(record, pod)
+    running = [one for one in record.before("Pod") if node_of(one) in nodes and not ends(one)]
+    others = [one for one in running if record.setting(one) != record.setting(pod)]
+    with_jobs = {node_of(one) for one in running if is_of_job(one)}
+    return bool(with_jobs - {node_of(one) for one in others if not is_of_job(one)})
 
 
 def _awaits_unready_pods(record, pod):
@@ -213,7 +218,7 @@ def _takers(record, move):
     for version, claim, _ in record.changes("ResourceClaim"):
         locks = version > move.version and overlap(devices_of(claim), move.plan.devices)
         life = locks and record.lives("Pod").get(owner_of(claim))
-        if life and record.setting(life[0].body) != setting:
+        if life and record.setting(life[-1].body) != setting:
             yield version, life[0].body
 
 
