@@ -3,4 +3,5 @@
 `workloads` draws the input, `cluster` plays Kubernetes, and `judge` says what fits, by code of its own.
 `predictions` compares the engine's answers with what then happens. A `history` is one seeded run.
 In `restarts`, features meet at random, and `comebacks` judges whether restarting workloads return.
+In `labels`, the same happens with keys from pod labels.
 """

@@ -34,6 +34,7 @@ def could_repack(cluster, waiter):
             and not any(deed == "move" and what.startswith(f"{one.app}-") for deed, what, *_ in cluster.log)
             for one in asks
         )
+        simple = simple and cluster.relabelled.isdisjoint(pods)  # such pods do not move
         if len(asks) == 1 and simple and scene.has_room(waiter, node) and node not in cluster.drained:
             scene.where[waiter] = node
             if _moves(cluster, scene, pods, closed | {(node, device)}, waiter):

@@ -47,17 +47,15 @@ def of_restarts(cluster):
 
 
 class Restarts(History):
-    def __init__(self, seed):
+    def __init__(self, seed, source="", cluster=Restarting):
         super().__init__(seed)
         random = self.random = Random(seed)
         features = self.features = Features.draw(random)
         machine = (
             workloads.SPLIT if features.counters else random.choice((workloads.ONE_DEVICE, workloads.PLAIN))
         )
-        tenancy = Tenancy(features.limit, features.share_within)
-        self.cluster = Restarting(
-            machine, features.preemption, features.most, tenancy, repack=features.repack
-        )
+        tenancy = Tenancy(features.limit, features.share_within, source)
+        self.cluster = cluster(machine, features.preemption, features.most, tenancy, repack=features.repack)
         self.cluster.on_plan = predictions.of_lock_plan
         self._services = set()
 

@@ -58,7 +58,7 @@ class Watched(Reading):
 
     def __init__(self, *args, repack=True, **options):
         super().__init__(*args, repack=repack, clean_reserve=0.0, **options)
-        self.moving, self.hits, self.stakes = {}, [], {}
+        self.moving, self.hits, self.stakes, self.relabelled = {}, [], {}, set()
 
     def nodes_of(self, ask):
         return [node for pod in self.pods_of(ask) if (node := self.node_of(pod))]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from harness import labelled
 from harness import objects as o
 from harness import volumes as v
 from harness.apps import template
@@ -34,6 +35,8 @@ class Tenancy(NamedTuple):
 
     limit: int = 0
     share_within: bool = False
+    source: str = ""
+    """Where its keys come from: see `labelled`."""
 
 
 class Want(NamedTuple):
@@ -43,6 +46,7 @@ class Want(NamedTuple):
     slots: int = 1
     count: int = 1
     name: str = ""
+    source: str = ""
 
 
 class Ask(NamedTuple):
@@ -86,6 +90,11 @@ class Ask(NamedTuple):
         return (
             f"{self.app}-r{self.revision}" if self.revision or self.controller == "Deployment" else self.app
         )
+
+    @property
+    def template_name(self):
+        """A rollout that changes only a label keeps its ResourceClaimTemplates."""
+        return self.app if self.wants and self.wants[0].source == labelled.ALONE else self.revision_name
 
     def claims(self, pod):
         return {want.name or f"{pod}-{index}": want for index, want in enumerate(self.wants)}
@@ -138,14 +147,17 @@ def draw_workload(random, app):
 
 def setting(tenancy=None):
     """The objects that every history has."""
-    limit, share_within = tenancy or Tenancy()
+    limit, share_within, source = tenancy or Tenancy()
     rules = {"lockLimits": {"default": limit}} if limit else {}
     return [
-        o.affinity_driver(**rules | ({"shareWithin": "Namespace"} if share_within else {})),
+        o.affinity_driver(
+            labelled.extractors(source, o.SUBNET),
+            **rules | ({"shareWithin": "Namespace"} if share_within else {}),
+        ),
         o.fence_rule(added="2025-01-01T00:00:00Z"),
         v.volume("data", storage_class="", phase="Bound"),
         v.claim("data", "data", storage_class="", accessModes=["ReadWriteOncePod"]),
-        *(claim(want.name, want) for want in SHARED),
+        *(claim(want.name, want._replace(source=source)) for want in SHARED),
     ]
 
 
@@ -172,7 +184,8 @@ def _units(number):
 
 
 def claim(name, want):
-    return o.claim(name, want.subnet or None, requests=[o.request(slots=str(want.slots), count=want.count)])
+    _, subnet = labelled.split(want.source, want.subnet)
+    return o.claim(name, subnet, requests=[o.request(slots=str(want.slots), count=want.count)])
 
 
 def gpus():
@@ -189,7 +202,7 @@ def templates(ask):
     claims = {index: claim("", want) for index, want in enumerate(ask.wants) if not want.name}
     claims |= {"gpu": o.claim("", requests=[o.request(device_class="gpu")])} if ask.gpu else {}
     for entry, raw in claims.items():
-        yield {**template("", raw["spec"]), "metadata": o.meta(f"{ask.revision_name}-{entry}", ask.namespace)}
+        yield {**template("", raw["spec"]), "metadata": o.meta(f"{ask.template_name}-{entry}", ask.namespace)}
 
 
 def claim_of(pod, template):
@@ -205,7 +218,7 @@ def claim_of(pod, template):
 
 
 def controller(ask, replicas):
-    sample = {"metadata": {"labels": {"app": ask.app}}, "spec": pod("", ask, "", "")["spec"]}
+    sample = {"metadata": {"labels": _own_labels(ask)}, "spec": pod("", ask, "", "")["spec"]}
     raw = {
         "apiVersion": "batch/v1" if ask.controller == "Job" else "apps/v1",
         "kind": ask.controller,
@@ -243,13 +256,18 @@ def _labels(ask):
         "Deployment": {"pod-template-hash": f"r{ask.revision}"},
         "StatefulSet": {"controller-revision-hash": ask.revision_name},
     }
-    return {"app": ask.app, **revisions.get(ask.controller, {})}
+    return _own_labels(ask) | revisions.get(ask.controller, {})
+
+
+def _own_labels(ask):
+    value = ask.wants and labelled.split(ask.wants[0].source, ask.wants[0].subnet)[0]
+    return {"app": ask.app} | ({labelled.LABEL: value} if value else {})
 
 
 def pod(name, ask, created, uid):
     entries, statuses = [], []
     for index, shared in (*enumerate(want.name for want in ask.wants), *[("gpu", "")] * ask.gpu):
-        own = {"resourceClaimTemplateName": f"{ask.revision_name}-{index}"}
+        own = {"resourceClaimTemplateName": f"{ask.template_name}-{index}"}
         source = {"resourceClaimName": shared} if shared else own
         entries.append({"name": f"c{index}", **source})
         statuses += [] if shared else [{"name": f"c{index}", "resourceClaimName": f"{name}-{index}"}]

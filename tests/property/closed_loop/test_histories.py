@@ -5,6 +5,7 @@ from collections import Counter
 import pytest
 from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History
+from harness.closed_loop.labels import Labels
 from harness.closed_loop.repackings import Repackings
 from harness.closed_loop.restarts import Restarts
 
@@ -36,6 +37,10 @@ def test_some_restarts():
     assert play(Restarts, range(8))["back"] >= 6
 
 
+def test_some_histories_with_labels():
+    assert play(Labels, range(3)).keys() >= {"back", "relabel running", "relabel waiting"}
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("start", range(0, 2000, 250))
 def test_2000_histories(start):
@@ -59,4 +64,12 @@ def test_1000_repackings(start):
 def test_1000_restarts(start):
     done = play(Restarts, range(start, start + 250))
     assert done["back"] >= 200
+    assert done.keys() >= {"close", "evict", "move", "add", "standby", "process"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("start", range(0, 500, 250))
+def test_500_with_labels(start):
+    done = play(Labels, range(start, start + 250))
+    assert min(done["back"], done["relabel running"], done["relabel waiting"]) >= 150
     assert done.keys() >= {"close", "evict", "move", "add", "standby", "process"}
