@@ -4,7 +4,8 @@
 the nodes, and `operator` for the operator's Deployment. `lanes` runs histories side by side, to one `clock`,
 and `batch` reports on them. `rollouts` plays single rollouts with the same parts, and `bounds` two teams.
 `together` adds the `features` of a seed, and restarts beside rivals. `sick` adds lost nodes, stuck pods
-and a kube-scheduler that is behind. `drains` runs the drains that `capacity` suggests.
+and a kube-scheduler that is behind. `drains` runs the drains that `capacity` suggests. In `labels`, the
+settings come from pod labels.
 
 `record` keeps what the API server has reported. `moves` finds the plans and evictions in it, and `progress`
 the state of a rollout. `judge` has the promises, `excuses` the inputs that may break one, and `timeline`

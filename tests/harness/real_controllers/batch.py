@@ -8,6 +8,9 @@ from math import inf
 
 from harness import placeholders
 from harness.real_controllers.bounds.judge import refusals
+from harness.real_controllers.labels import judge as label_judge
+from harness.real_controllers.labels import steps as label_steps
+from harness.real_controllers.labels.player import LabelPlayer
 from harness.real_controllers.lanes import side_by_side
 from harness.real_controllers.moves import first_moves, moves_of, repacking
 from harness.real_controllers.operator import QUICK, Operator
@@ -16,20 +19,23 @@ from harness.real_controllers.sick import judge as sick_judge
 from harness.real_controllers.sick import steps as sick_steps
 from harness.real_controllers.sick.operators import Operators
 from harness.real_controllers.sick.player import SickPlayer
-from harness.real_controllers.steps import SICK, namespace_of
+from harness.real_controllers.steps import SICK, WITH_LABELS, namespace_of
 from harness.real_controllers.timeline import timeline
-from harness.real_controllers.together import judge
 from harness.real_controllers.together.player import TogetherPlayer
 from harness.real_controllers.together.steps import draw
 
 
 @dataclass
 class Outcome:
-    """``served`` counts the waiters that ran on a node from which pods had moved for them."""
+    """``served`` counts the waiters that ran on a node from which pods had moved for them.
+
+    ``joined`` counts the pods that got a device with a label that they were given while they waited.
+    """
 
     moves: int = 0
     served: int = 0
     evictions: int = 0
+    joined: int = 0
     inputs: Counter = field(default_factory=Counter)
     excuses: Counter = field(default_factory=Counter)
     bounds: Counter = field(default_factory=Counter)
@@ -42,7 +48,7 @@ class Outcome:
             f"histories that met a bound: {dict(self.bounds)}",
             f"histories with a recovery: {dict(self.recoveries)}",
         ]
-        lines += [f"{self.evictions} evictions by priority"]
+        lines += [f"{self.evictions} evictions by priority, {self.joined} pods served after a new label"]
         lines += [f"{self.moves} moves, {self.served} waiters served, {self.excuses.total()} excuses"]
         return "\n".join(lines + [f"{number:5} {name}" for name, number in sorted(self.excuses.items())])
 
@@ -57,22 +63,29 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
     placeholders.allow(cluster)
     by_flags = defaultdict(list)
     for seed in seeds:
-        history = sick_steps.draw(seed) if seed >= SICK else draw(seed)
-        by_flags[history.features.flags, seed >= SICK].append(history)
-    for (flags, is_sick), histories in by_flags.items():
-        if is_sick:
+        drawing, player = _kind(seed)
+        history = drawing(seed)
+        by_flags[history.features.flags, player].append(history)
+    for (flags, player), histories in by_flags.items():
+        if player is SickPlayer:
             names = [namespace_of(history.seed) for history in histories]
             operator = Operators(cluster, kubeconfig, (*QUICK, *flags), names)
         else:
             operator = Operator(kubeconfig, (*QUICK, *flags))
         with operator:
-            player = SickPlayer if is_sick else TogetherPlayer
             report = partial(_report, outcome, verbose, operator.faults)
             # Only 8 plans repack at a time, so the lanes begin apart.
             lanes = {"at_once": min(at_once, len(histories)), "apart": 3}
             asyncio.run(side_by_side(cluster, operator, histories, player, report, **lanes))
         outcome.faults += operator.faults
     return outcome
+
+
+def _kind(seed):
+    """Return the function that draws a seed, and its player."""
+    if seed >= WITH_LABELS:
+        return label_steps.draw, LabelPlayer
+    return (sick_steps.draw, SickPlayer) if seed >= SICK else (draw, TogetherPlayer)
 
 
 def _report(outcome, verbose, operator_faults, history, record):
@@ -82,6 +95,7 @@ def _report(outcome, verbose, operator_faults, history, record):
     outcome.served += sum(_has_served(record, move.plan) for move in first_moves(moves))
     outcome.inputs.update(one.action for one in record.inputs)
     outcome.bounds.update(refusals(record))
+    outcome.joined += label_judge.joined_after_relabelling(record)
     outcome.recoveries.update(sick_judge.recoveries(record))
     for promise, breach in _breaches(history, record):
         line = f"seed {history.seed}: {promise}: {breach.text}"
@@ -101,10 +115,10 @@ def _report(outcome, verbose, operator_faults, history, record):
 
 
 def _breaches(history, record):
-    if history.seed >= SICK:
+    if (player := _kind(history.seed)[1]) is SickPlayer:
         return sick_judge.breaches(record)
     safety = sick_judge.bound_pods_have_their_allocations
-    return judge.breaches(record) + [(safety.__name__, one) for one in safety(record)]
+    return player.breaches(record) + [(safety.__name__, one) for one in safety(record)]
 
 
 def _has_served(record, plan):

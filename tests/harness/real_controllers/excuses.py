@@ -12,7 +12,7 @@ from harness.real_controllers.record import Input, app_of, condition, ends, name
 
 RACE = 10
 """Beats before an eviction in which the operator may not know of an input."""
-_HARMLESS = ("add_node", "start", "uncordon", "node_group")
+_HARMLESS = ("add_node", "start", "uncordon", "node_group", "burst", "relabel_running")
 _ONLY_STOP_PLANS = ("forbid", "resize", "pause", "scale_up")
 _HIT_SIBLINGS = ("drain", "fail", "finish", "preempt")
 

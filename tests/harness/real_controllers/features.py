@@ -14,6 +14,8 @@ class Features:
     share_within: bool = False
     node_group: bool = False
     counters: bool = False
+    labels: str = ""
+    """Where the keys come from: see `labelled`."""
 
     @property
     def flags(self) -> tuple[str, str]:

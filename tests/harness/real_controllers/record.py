@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
+from harness import labelled
 from harness.real_controllers.features import Features
 from harness.real_controllers.steps import HALF
 
@@ -17,6 +18,10 @@ WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "Job")
 PLACEHOLDER = "Placeholder"
 """The kind under which the pods of a node group are recorded."""
 UNREACHABLE = "node.kubernetes.io/unreachable"
+MADE_WITH = "example.com/made-with"
+"""An annotation in histories with labels. A pod has the label of its template, and a claim the source."""
+DEFAULT = "a"
+"""The value of a pod without the label."""
 
 
 class Change(NamedTuple):
@@ -54,8 +59,9 @@ class Record:
     def see(self, kind, body, there=True):
         change = Change(int(body["metadata"]["resourceVersion"]), body, there)
         insort(self._lives[kind][uid_of(body)], change, key=lambda one: one.version)
-        if kind == "ResourceClaim" and subnet_of(body):
-            self._claims.setdefault(owner_of(body), body)
+        is_shared = kind == "ResourceClaim" and subnet_of(body)
+        if is_shared and (devices_of(body) or owner_of(body) not in self._claims):
+            self._claims[owner_of(body)] = body
 
     def lives(self, kind):
         """Return the changes of each object, by UID."""
@@ -95,15 +101,16 @@ class Record:
         return inf if last.there else last.version
 
     def subnet(self, pod):
+        """A label counts until the pod has a node."""
         claim = self._claims.get(uid_of(pod))
-        return claim and subnet_of(claim)
+        return claim and subnet_of(claim, None if node_of(pod) else pod["metadata"]["labels"])
 
     def setting(self, pod):
         """Return a value that is equal for pods that can share a device."""
         if not (claim := self._claims.get(uid_of(pod))):
             return None
         selectors = [one["exactly"].get("selectors") for one in claim["spec"]["devices"].get("requests", ())]
-        return subnet_of(claim), self.features.share_within and namespace_of(claim), str(selectors)
+        return self.subnet(pod), self.features.share_within and namespace_of(claim), str(selectors)
 
     def shifted(self, version, beats):
         """Return the resourceVersion some beats later, or earlier."""
@@ -185,7 +192,12 @@ def cores_of(pod):
 
 def revision_of(pod):
     """Return the fields of a pod, or of a pod template, that a rollout changes."""
-    return image_of(pod), pod["spec"]["resourceClaims"][0]["resourceClaimTemplateName"]
+    return image_of(pod), pod["spec"]["resourceClaims"][0]["resourceClaimTemplateName"], *_made_with(pod)
+
+
+def _made_with(body):
+    annotations = body["metadata"].get("annotations", {})
+    return [annotations[MADE_WITH]] if MADE_WITH in annotations else []
 
 
 def condition(pod, kind):
@@ -206,9 +218,23 @@ def has_finished(pod):
     return pod["status"]["phase"] in ("Succeeded", "Failed")
 
 
-def subnet_of(claim):
+def subnet_of(claim, labels=None):
+    """Where pod labels count, they are these, or else those in the claim's allocation."""
     configs = claim["spec"]["devices"].get("config") or ()
-    return next((one["opaque"]["parameters"]["subnet"] for one in configs), None)
+    subnet = next((one["opaque"]["parameters"]["subnet"] for one in configs), None)
+    if not _made_with(claim):
+        return subnet
+    return labelled.join(label_in(stored_labels(claim) if labels is None else labels), subnet)
+
+
+def label_in(labels):
+    return labels.get(labelled.LABEL) or DEFAULT
+
+
+def stored_labels(claim):
+    configs = claim.get("status", {}).get("allocation", {}).get("devices", {}).get("config", ())
+    entries = (one["opaque"] for one in configs if one["opaque"]["driver"] == "sharingaffinity.dev")
+    return next((one["parameters"]["labels"] for one in entries), {})
 
 
 def devices_of(claim):

@@ -13,6 +13,8 @@ WITH_BOUNDS = 1000
 """The first seed whose driver gets lock limits or accepted values."""
 SICK = 2000
 """The first seed whose cluster loses nodes, has stuck pods, or has a kube-scheduler that is behind."""
+WITH_LABELS = 3000
+"""The first seed whose settings come from pod labels. Its cluster is not sick."""
 SMALL, LARGE = "100m", "5"
 NODE_CPU = "8"
 WHOLE, HALF = "whole", "half"

@@ -10,6 +10,7 @@ from harness.real_controllers.record import (
     condition,
     devices_of,
     ends,
+    label_in,
     name_of,
     node_of,
     owner_of,
@@ -51,8 +52,10 @@ def _events(record):
 
 
 def _of_pod(record, life):
-    state, plan, refusal = None, "", ""
+    state, plan, refusal, labels = None, "", "", life[0].body["metadata"]["labels"]
     for version, pod, there in life:
+        if label_in(labels) != label_in(labels := pod["metadata"]["labels"]):
+            yield version, f"{name_of(pod)}: relabelled to {label_in(labels)}"
         if state != (state := _state(record, pod) if there else "gone"):
             yield version, f"{name_of(pod)}: {state}"
         if refusal != (refusal := without_nodes(refusal_of(pod))):

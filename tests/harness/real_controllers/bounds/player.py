@@ -9,9 +9,10 @@ from harness.real_controllers.player import NEIGHBOUR, Player
 class TeamsPlayer(Player):
     breaches = staticmethod(judge.breaches)
 
-    def __init__(self, *arguments):
+    def __init__(self, *arguments, neighbour=None):
         super().__init__(*arguments)
-        self._neighbour = _Neighbour(*arguments, namespace=self._namespace + NEIGHBOUR)
+        neighbour = neighbour or Neighbour
+        self._neighbour = neighbour(*arguments, namespace=self._namespace + NEIGHBOUR)
 
     async def set_up(self):
         await super().set_up()
@@ -42,7 +43,7 @@ class TeamsPlayer(Player):
         await self._bound(acceptedValues={"subnet": subnets})
 
 
-class _Neighbour(Player):
+class Neighbour(Player):
     """Uses the nodes and drivers of the first team."""
 
     def move_in(self, nics, gpus, nodes):

@@ -7,7 +7,7 @@ from harness.real_controllers.steps import HALF, WHOLE
 from harness.week.manifests import METADATA, SLICES
 
 
-def publish_card(site: Site, node: str, slots: int) -> None:
+def publish_card(site: Site, node: str, slots: int, *, has_extractors: bool = True) -> None:
     def lanes(number: int) -> dict[str, Any]:
         return {"lanes": {"value": str(number)}}
 
@@ -24,6 +24,7 @@ def publish_card(site: Site, node: str, slots: int) -> None:
 
     kind = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinitySlice"}
     devices = [device("eth1", WHOLE, 2), *(device(f"{HALF}{number}", HALF, 1) for number in range(2))]
-    site.create_cluster(METADATA, kind | body(3, sharingAffinity=[SUBNET]))
+    if has_extractors:
+        site.create_cluster(METADATA, kind | body(3, sharingAffinity=[SUBNET]))
     site.create_cluster(SLICES, body(2, sharedCounters=[{"name": "card", "counters": lanes(2)}]))
     site.create_cluster(SLICES, body(2, devices=devices))

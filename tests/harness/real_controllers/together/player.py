@@ -20,8 +20,8 @@ _OUTAGE = 4
 class TogetherPlayer(TeamsPlayer):
     breaches = staticmethod(judge.breaches)
 
-    def __init__(self, *arguments: Any) -> None:
-        super().__init__(*arguments)
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
         self._record.features, self._record.slots = self._history.features, self._history.slots
         self._autoscaler: asyncio.Task[None] | None = None
         self._adding = asyncio.Lock()
