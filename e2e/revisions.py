@@ -11,7 +11,7 @@ from e2e.product import ROOT
 #: The installed files, and the sources of the images.
 PARTS = ("operator", "driver", "crds", "manifests", "e2e/images", "uv.lock")
 #: The commits that count as releases, oldest first: see docs/reference/compatibility.md.
-RELEASES = ("c90b21c", "5305fb6", "adbb6aa", "0569c6c", "3222afc2")
+RELEASES = ("c90b21c", "5305fb6", "adbb6aa", "0569c6c", "3222afc2", "9d85951a")
 
 
 def previous() -> str:

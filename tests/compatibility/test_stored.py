@@ -187,6 +187,12 @@ def test_node_group():
         load("8f45d1e/node-group.json"),
         load("adbb6aa/node-group-paused.json")["items"][0],
         *(raw for raw in load("3222afc2/cluster.json")["items"] if raw["kind"] == "SharingAffinityDriver"),
+        *(
+            raw
+            for commit in ("9d85951a", "685595ed")
+            for raw in load(f"{commit}/cluster.json")["items"]
+            if raw["kind"].startswith("SharingAffinity")
+        ),
     ],
     ids=lambda old: old["kind"],
 )
