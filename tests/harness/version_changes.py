@@ -19,8 +19,8 @@ class Installation:
         self._cluster, self._operators, self._flags = cluster, operators, ("--fence-settle=1", *flags)
         cluster.kubectl("delete", "-k", str(ROOT / "crds"))
 
-    def run(self, *scripts, checkout=ROOT):
-        manual.run(self._cluster, *scripts, checkout=checkout, programs=[helm.program()])
+    def run(self, *scripts, checkout=ROOT, **variables):
+        manual.run(self._cluster, *scripts, checkout=checkout, programs=[helm.program()], **variables)
 
     def change_to(self, tree, script):
         """Run a script in a checkout, and replace the operator by that checkout's."""
