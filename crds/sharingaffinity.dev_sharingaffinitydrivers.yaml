@@ -241,6 +241,20 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
+                keyHistory:
+                  description: |-
+                    The last entries of `spec.sharingAffinity` that were not preferred, the present ones last.
+                    KeysEffective is False while an earlier one would keep claims apart that can now share a device.
+                    Remove this field to accept that.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  maxItems: 16
+                  items:
+                    type: object
+                    maxProperties: 8
+                    additionalProperties:
+                      type: string
+                      maxLength: 10240
                 lastHeartbeatTime:
                   description: |-
                     When the operator last confirmed this status. It does so about once a minute. After 2 minutes, no
@@ -253,9 +267,10 @@ spec:
                     rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
                     Ready: the operator allocates from all pools. ExtractorsHealthy: no extractor fails on a claim.
                     KeysConsistent: no device has holders with different keys.
+                    KeysEffective: no key is known to miss the setting that it should read.
                     Overridden: the driver publishes extractors of its own.
                   type: array
-                  maxItems: 8
+                  maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
                   items:

@@ -181,6 +181,15 @@ spec:
             description: The condition ExtractorsHealthy of these objects names the extractors.
             runbook: docs/troubleshooting.md#sharingaffinityextractorsfail
             runbook_url: docs/troubleshooting.md#sharingaffinityextractorsfail
+        - alert: SharingAffinityKeysIneffective
+          expr: max(sharing_affinity_ineffective_keys) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ $value }} keys let different settings share a device'
+            description: The condition KeysEffective of the SharingAffinityDriver names the key and the likely fix.
+            runbook: docs/troubleshooting.md#sharingaffinitykeysineffective
+            runbook_url: docs/troubleshooting.md#sharingaffinitykeysineffective
         - alert: SharingAffinityObjectsRefused
           expr: sum by (kind) (increase(sharing_affinity_refused_objects_total[1h])) > 0
           labels: {severity: warning}

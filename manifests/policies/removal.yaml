@@ -1,5 +1,5 @@
 # Removing sharing affinity gives waiting pods to kube-scheduler, which does not compare their settings. It has to stay
-# possible without an operator, so this policy only warns.
+# possible without an operator, so this policy only warns. It also warns when a change takes a key out of the lock.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -15,7 +15,7 @@ spec:
     resourceRules:
       - apiGroups: [sharingaffinity.dev]
         apiVersions: ["*"]
-        operations: [DELETE]
+        operations: [UPDATE, DELETE]
         resources: [sharingaffinitydrivers]
         scope: "*"
       # Objects that go with their definition pass no admission.
@@ -36,8 +36,18 @@ spec:
     - name: keepsRule
       expression: >-
         request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
+    - name: locks
+      expression: >-
+        request.operation != 'UPDATE' ? [[], []] : [dyn(oldObject), dyn(object)].map(one,
+        one.spec.sharingAffinity.filter(e, !e.?preferred.orValue(false)).map(e, 'key ' + string(e.name)) +
+        (has(one.spec.shareWithin) ? ['shareWithin'] : []))
+    - name: removed
+      expression: variables.locks[0].filter(name, !(name in variables.locks[1]))
   validations:
-    - expression: variables.keepsRule
+    - expression: size(variables.removed) == 0
+      messageExpression: >-
+        'this change removes ' + variables.removed.join(', ') + ', so pods that differ in it can share a device'
+    - expression: request.operation == 'UPDATE' || variables.keepsRule
       message: >-
         when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings.
         docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan

@@ -230,6 +230,7 @@ spec:
                   rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
                   Ready: the operator allocates from all pools. ExtractorsHealthy: no extractor fails on a claim.
                   KeysConsistent: no device has holders with different keys.
+                  KeysEffective: no key is known to miss the setting that it should read.
                   Overridden: the driver publishes extractors of its own.
                 items:
                   properties:
@@ -265,7 +266,7 @@ spec:
                   - reason
                   - message
                   type: object
-                maxItems: 8
+                maxItems: 16
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -275,6 +276,20 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              keyHistory:
+                description: |-
+                  The last entries of `spec.sharingAffinity` that were not preferred, the present ones last.
+                  KeysEffective is False while an earlier one would keep claims apart that can now share a device.
+                  Remove this field to accept that.
+                items:
+                  additionalProperties:
+                    maxLength: 10240
+                    type: string
+                  maxProperties: 8
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
               lastHeartbeatTime:
                 description: |-
                   When the operator last confirmed this status. It does so about once a minute. After 2 minutes, no

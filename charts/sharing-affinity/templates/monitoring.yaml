@@ -3640,6 +3640,16 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: SharingAffinityKeysIneffective
+      annotations:
+        description: The condition KeysEffective of the SharingAffinityDriver names the key and the likely fix.
+        runbook: docs/troubleshooting.md#sharingaffinitykeysineffective
+        runbook_url: {{ print (.Values.monitoring.docsUrl | default "") "docs/troubleshooting.md#sharingaffinitykeysineffective" | quote }}
+        summary: '{{ "{{" }} $value }} keys let different settings share a device'
+      expr: max(sharing_affinity_ineffective_keys) > 0
+      for: 5m
+      labels:
+        severity: warning
     - alert: SharingAffinityObjectsRefused
       annotations:
         description: The operator ignores these objects. Its log names them.

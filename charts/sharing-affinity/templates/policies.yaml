@@ -669,6 +669,7 @@ spec:
       apiVersions:
       - '*'
       operations:
+      - UPDATE
       - DELETE
       resources:
       - sharingaffinitydrivers
@@ -696,11 +697,17 @@ spec:
       - deployments
       scope: '*'
   validations:
-  - expression: variables.keepsRule
+  - expression: size(variables.removed) == 0
+    messageExpression: '''this change removes '' + variables.removed.join('', '') + '', so pods that differ in it can share a device'''
+  - expression: request.operation == 'UPDATE' || variables.keepsRule
     message: when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings. docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
   variables:
   - expression: request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
     name: keepsRule
+  - expression: 'request.operation != ''UPDATE'' ? [[], []] : [dyn(oldObject), dyn(object)].map(one, one.spec.sharingAffinity.filter(e, !e.?preferred.orValue(false)).map(e, ''key '' + string(e.name)) + (has(one.spec.shareWithin) ? [''shareWithin''] : []))'
+    name: locks
+  - expression: variables.locks[0].filter(name, !(name in variables.locks[1]))
+    name: removed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -29,6 +29,8 @@ LIMITED: Final = "Limited"
 """Condition of a SharingAffinityNodeGroup: waiting pods need more nodes than its maximum."""
 KEYS_CONSISTENT: Final = "KeysConsistent"
 """Condition of a SharingAffinityDriver: no device has holders with different keys."""
+KEYS_EFFECTIVE: Final = "KeysEffective"
+"""Condition of a SharingAffinityDriver: no key is known to miss the setting that it should read."""
 OVERRIDDEN: Final = "Overridden"
 """Condition of a SharingAffinityDriver, there while it is True: the driver publishes extractors of its
 own."""
@@ -133,6 +135,8 @@ class DriverReason(StrEnum):
     NO_POOLS = "NoPools"
     SETTLING = "Settling"
     EQUAL_KEYS = "EqualKeys"
+    NO_UNREAD_SETTING = "NoUnreadSetting"
+    UNREAD_SETTING = "UnreadSetting"
     OWN_EXTRACTORS = "OwnExtractors"
     WORKLOADS_AFFECTED = "WorkloadsAffected"
     NOTHING_AFFECTED = "NothingAffected"
@@ -201,6 +205,7 @@ CONDITION_REASONS: Final = {
     ),
     LIMITED: (GroupReason.AT_MAXIMUM, GroupReason.BELOW_MAXIMUM),
     KEYS_CONSISTENT: (DriverReason.EQUAL_KEYS, NoticeReason.MIXED_KEYS),
+    KEYS_EFFECTIVE: (DriverReason.NO_UNREAD_SETTING, DriverReason.UNREAD_SETTING, DriverReason.NOT_CHECKED),
     OVERRIDDEN: (DriverReason.OWN_EXTRACTORS,),
     OTHERS_AFFECTED: (
         DriverReason.WORKLOADS_AFFECTED,

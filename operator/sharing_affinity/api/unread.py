@@ -1,6 +1,7 @@
-"""Finds out why an extractor reads none of some configs: its ``apiGroup``, its ``kind`` or its field.
+"""Finds out why the extractor of a key without a default reads none of some configs.
 
-Either side may have the typo, so the answer names both spellings. It names no value of a setting.
+The cause is its ``apiGroup``, its ``kind`` or its field. Either side may have the typo, so the answer names
+both spellings. It names no value of a setting.
 """
 
 from __future__ import annotations
@@ -38,6 +39,8 @@ class Unread(NamedTuple):
             return without_version(self.wanted)
         if self.attribute == FIELD and self.wanted in (f"{name}.{self.found}" for name in VARIABLES):
             return f'the path begins inside the parameters, so write "{self.found}"'
+        if not self.found and self.noun != "field":
+            return f"the configs have no {self.noun}, so leave out {self.attribute}"
         return f'did you mean "{shorten(self.found)}"?' if self.found else "check the name"
 
     def is_slip_of_claim(self, extractor: Extractor) -> bool:
@@ -54,36 +57,30 @@ def without_version(group: str) -> str:
 def unread(extractor: Extractor, extractors: Sequence[Extractor], configs: Sequence[Config]) -> Unread | None:
     """Compare one of a driver's ``extractors`` with configs for that driver.
 
-    None: a config has what the extractor reads, or the key is optional and nothing looks like a typo.
+    None: a config has what the extractor reads, or a pod does not wait for it (see :mod:`key_use.gaps`).
     """
-    if isinstance(extractor, LabelExtractor):
-        return None
-    is_needed = not (extractor.default or extractor.preferred)
-    if own := [config for config in configs if extractor.reads(config)]:
-        return _field(extractor, extractors, own, is_needed)
     if isinstance(extractor, FieldExtractor) and extractor.field.startswith("parameters.") and not configs:
         return Unread(FIELD, extractor.field, extractor.field.partition(".")[2])
+    if isinstance(extractor, LabelExtractor) or extractor.default or extractor.preferred:
+        return None
+    if own := [config for config in configs if extractor.reads(config)]:
+        return _field(extractor, extractors, own)
     stray = (config for config in configs if not any(other.reads(config) for other in extractors))
-    found = list(dict.fromkeys(one for config in stray for one in _types(extractor, config)))
+    found = list(dict.fromkeys(other_type(extractor, config) for config in stray))
     wanted = [(one, one.wanted.partition("/")[0]) for one in found]
-    if not is_needed:  # MigDeviceConfig and VfioDeviceConfig are similar, and both are right
-        return next((one for one, name in wanted if is_slip(name, one.found)), None)
     return next((one for one, name in wanted if misspelt(name, [one.found])), found[0] if found else None)
 
 
-def _types(extractor: Extractor, config: Config) -> Iterator[Unread]:
+def other_type(extractor: Extractor, config: Config) -> Unread:
+    """Compare an extractor with a config that it does not read."""
     kind, version = config.get("kind"), config.get("apiVersion")
     group = version.rpartition("/")[0] if isinstance(version, str) else ""
     if extractor.kind not in (ANY, kind):
-        if isinstance(kind, str) and kind:
-            yield Unread("kind", extractor.kind, kind)
-    elif group:
-        yield Unread("apiGroup", extractor.api_group, group)
+        return Unread("kind", extractor.kind, kind if isinstance(kind, str) else "")
+    return Unread("apiGroup", extractor.api_group, group)
 
 
-def _field(
-    extractor: Extractor, extractors: Sequence[Extractor], configs: Sequence[Config], is_needed: bool
-) -> Unread | None:
+def _field(extractor: Extractor, extractors: Sequence[Extractor], configs: Sequence[Config]) -> Unread | None:
     paths = [field.path for field in fields_of(extractor.expression)]
     if not paths or any(_has(config, path) for config in configs for path in paths):
         return None
@@ -92,24 +89,22 @@ def _field(
     configs = configs[:_SEARCHED]
     for config in configs:
         for found, wanted in misspellings_of(config, extractor.expression, others):
-            if is_needed or is_slip(wanted[-1], found[-1]):
-                return Unread(attribute, ".".join(wanted), ".".join(found))
+            return Unread(attribute, ".".join(wanted), ".".join(found))
     if not is_field:  # an expression may have a value of its own for an absent field
         return None
     read = {field.path for other in others for field in fields_of(other)}
-    leaves = (path for config in configs for path in _leaves(config, ()) if path not in read)
-    moved = next((path for path in leaves if path[-1] == paths[0][-1]), ())
-    is_wrong = is_needed or (moved and paths[0][0] in VARIABLES)
-    return Unread(FIELD, ".".join(paths[0]), ".".join(moved)) if is_wrong else None
+    unknown = (path for config in configs for path, _ in leaves(config) if path not in read)
+    moved = next((path for path in unknown if path[-1] == paths[0][-1]), ())
+    return Unread(FIELD, ".".join(paths[0]), ".".join(moved))
 
 
-def _leaves(config: Config, outer: Path) -> Iterator[Path]:
-    """Yield the paths that a ``field`` could name."""
+def leaves(config: Config, outer: Path = ()) -> Iterator[tuple[Path, Any]]:
+    """Yield the paths that a ``field`` could name, with their values."""
     for name, value in config.items():
         if not isinstance(value, Mapping):
-            yield *outer, str(name)
+            yield (*outer, str(name)), value
         elif len(outer) < _DEPTH:
-            yield from _leaves(value, (*outer, str(name)))
+            yield from leaves(value, (*outer, str(name)))
 
 
 def _has(value: Any, path: Sequence[str]) -> bool:

@@ -112,6 +112,7 @@ def run(args: argparse.Namespace) -> int:
         controller_manager,
         foresight,
         in_turn,
+        keys,
         offline,
         pod_affinity,
         workloads,
@@ -131,7 +132,8 @@ def run(args: argparse.Namespace) -> int:
     offline.run(simulation)
     stalled, shortfall = list(controller_manager.stalled(simulation)), list(in_turn.shortfall(simulation))
     warn((*stalled, *workloads.missing(simulation), *shortfall, *pod_affinity.doubts(simulation)))
-    _show(simulation, args)
+    warn((used := keys.use(simulation)).warnings)
+    _show(simulation, args, used.rows)
     if args.fail_on_pending:
         _fail_on_pending(simulation, len(stalled), bool(shortfall))
     return GOOD
@@ -153,11 +155,11 @@ def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) 
         raise CommandError("; ".join(problems), FINDINGS)
 
 
-def _show(simulation: Simulation, args: argparse.Namespace) -> None:
+def _show(simulation: Simulation, args: argparse.Namespace, keys: Sequence[Any]) -> None:
     from sharing_affinity.cli._printing import formats, plans, pods, rankings
     from sharing_affinity.engine import Placed
 
-    content = simulation.as_json()
+    content = simulation.as_json() | ({"keys": keys} if keys else {})
     if args.output in ("json", "yaml"):
         formats.write(content, args.output)
         return
@@ -174,6 +176,9 @@ def _show(simulation: Simulation, args: argparse.Namespace) -> None:
         ((f"{c['namespace']}/{c['name']}", _devices(c["allocation"])) for c in content["claims"]),
     )
     _show_devices(content["devices"])
+    if keys:
+        columns = ("DRIVER", "KEY", "READS", "WITH VALUE", "WITH DEFAULT", "WITHOUT")
+        formats.table("Claims of each key", columns, (tuple(map(str, key.values())) for key in keys))
     if (starts := content.get("starts")) and any(starts.values()):
         print(f"Changes of setting: {starts['cold']}. Warm starts: {starts['warm']}.\n")
     for key, decision in simulation.decisions.items():

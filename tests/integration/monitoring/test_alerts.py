@@ -109,6 +109,10 @@ SharingAffinityExtractorsFail fires after 15m
     sharing_affinity_failing_drivers 0x5 1x20
 SharingAffinityExtractorsFail is silent after 15m: they were corrected
     sharing_affinity_failing_slices 0x5 1x3 0x20
+SharingAffinityKeysIneffective fires after 15m
+    sharing_affinity_ineffective_keys 0x5 1x20
+SharingAffinityKeysIneffective is silent after 15m: the key was corrected
+    sharing_affinity_ineffective_keys 0x5 1x3 0x20
 SharingAffinityObjectsRefused fires after 12m
     sharing_affinity_refused_objects_total{kind="Pod"} 0x9 1x9
 SharingAffinityEventsDropped fires after 30m

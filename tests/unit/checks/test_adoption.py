@@ -244,8 +244,9 @@ def test_a_misspelt_key_with_a_default_is_a_warning_although_no_pod_would_wait()
         files = (o.affinity_driver([{"name": "subnet", "field": field, "default": "A"}]),)
         return wrong(template("a", "A"), template("b", "B"), files=files)
 
-    assert check("subnetID") == check("vlan") == []
-    assert check("subentID") == [
-        f'driver {o.DRIVER}, key subnet: no claim has the field "subentID", so all get its default => '
-        'correct the extractor or the claims; did you mean "subnetID"?'
-    ]
+    assert check("subnetID") == []
+    for field in "subentID", "vlan":
+        assert check(field) == [
+            f'driver {o.DRIVER}, key subnet: no claim has the field "{field}", so it protects nothing, and '
+            'claims that differ in "subnetID" can share a device => did you mean "subnetID"?'
+        ]

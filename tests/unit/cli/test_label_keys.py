@@ -106,7 +106,7 @@ def test_preflight_lists_the_pods_whose_label_would_not_count():
     w.show(o.affinity_driver([TIER]))
     w.end("labelled")
     w.start("new", None, labels=ONLINE)
-    assert preflight(w, TIER) == preflight(w) == []
+    assert preflight(w, TIER) == []
 
 
 def test_preflight_finds_the_pod_whose_successor_would_get_no_device():

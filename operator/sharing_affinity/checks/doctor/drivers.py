@@ -10,19 +10,24 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any
 
-from sharing_affinity.api import names, reasons
+from sharing_affinity.api import names, parse_class, parse_pod, reasons
+from sharing_affinity.api.claim_templates import parse_templates
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks import bounds, optional_keys
+from sharing_affinity.checks import bounds, keys
 from sharing_affinity.checks.doctor import outages
-from sharing_affinity.checks.verdicts import OK, WRONG, Finding
+from sharing_affinity.checks.verdicts import OK, WRONG, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, DeviceState, DriverStatus, Engine, Options, PoolLocks
+from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.inspection import odd_holders
+from sharing_affinity.key_use import history
+from sharing_affinity.manifests.workloads.workload import valid
 from sharing_affinity.pools import Pool, leftover_problem, leftover_remedy
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.kinds import DRIVERS, METADATA
+from sharing_affinity.runtime.kube.kinds import CLASSES, DRIVERS, METADATA, PODS, TEMPLATES
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 Json = Mapping[str, Any]
@@ -45,7 +50,9 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
         if driver in declared:
             parsed = engine.inventory().drivers[driver]
             findings += bounds.findings(parsed, engine.driver_pools(driver))
-            findings += optional_keys.findings(parsed, objects)
+            findings += await seen(
+                keys.CHECK, _keys(client, declared[driver], engine.inventory(), stored[driver])
+            )
         table = engine.lock_table(pool_id for pool_id in engine.affinity_pools() if pool_id[0] == driver)
         if not engine.driver_pools(driver):
             hint = suggestion(driver, sorted({pool.driver for pool in engine.published()[1]}))
@@ -64,6 +71,22 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
         for finding in findings:
             yield finding
     for finding in await outages.check(client, engine, only):
+        yield finding
+
+
+async def _keys(
+    client: Client, status: DriverStatus, inventory: Inventory, raw: Json
+) -> AsyncIterator[Finding]:
+    """Pods are listed only for keys from labels, because they are many."""
+    extractors, read = inventory.drivers[status.name].extractors, history.stored(raw)
+    if not (extractors or read):
+        return
+    needs_pods = label_keys((*extractors, *read))
+    pods = tuple(valid(parse_pod, await snapshot.read(client, [PODS]))) if needs_pods else ()
+    classes = tuple(valid(parse_class, await snapshot.read(client, [CLASSES])))
+    inventory = replace(inventory, pods=pods, setting=(*inventory.setting, (CLASSES.kind, classes)))
+    templates = parse_templates(await snapshot.read(client, [TEMPLATES]))
+    for finding in keys.findings(status, inventory, templates, read):
         yield finding
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from sharing_affinity.checks.lint import guards
+from sharing_affinity.checks.lint import guards, keys
 from sharing_affinity.checks.lint.slices import LintFinding
 from sharing_affinity.manifests import driver_names, first_mistakes, typos
 from sharing_affinity.manifests.documents import Document
@@ -23,5 +23,7 @@ def warnings(documents: Sequence[Document], findings: Sequence[LintFinding]) -> 
     for mistake in first_mistakes.find(documents):
         if (mistake.document.locate(mistake.path), mistake.path) not in reported:
             notes.add(mistake.document, mistake.path, mistake.problem)
+    for document, path, problem in keys.mistakes(documents):
+        notes.add(document, path, problem)
     yield from notes.lines()
     yield from guards.suggestions(documents)

@@ -13,7 +13,7 @@ from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks import driver_manifests, extended_resources, optional_keys
+from sharing_affinity.checks import driver_manifests, extended_resources, keys
 from sharing_affinity.checks.preflight import bounds, idle_workloads
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Denied, Finding, seen
 from sharing_affinity.command_errors import suggestion
@@ -141,6 +141,7 @@ def findings(
     objects = {_identity(raw): raw for raw in live}
     listed = [objects.pop(key) for key in tuple(objects) if key[0] in idle_workloads.KINDS]
     before = _changed(objects.values(), proposal)
+    stored = {name: raw for (kind, _, name), raw in objects.items() if kind == kinds.DRIVERS.kind}
     for raw in proposal.objects:
         if raw["kind"] == kinds.TEMPLATES.kind:
             raw = {**raw, "metadata": {**raw["metadata"], "namespace": _identity(raw)[1] or namespace}}
@@ -160,8 +161,8 @@ def findings(
         outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
         of_bounds, beyond_limits = bounds.check(engine, claims, proposal.drivers, controllers, now)
         yield from of_bounds
-        for driver in sorted(inventory.drivers.keys() & proposal.drivers):
-            yield from optional_keys.findings(inventory.drivers[driver], objects.values())
+        for status in (one for one in engine.driver_statuses(now) if one.name in proposal.drivers):
+            yield from keys.of_change(status, inventory, claims, stored.get(status.name))
         existing = {raw["metadata"]["name"] for raw in objects.values() if raw["kind"] == "Namespace"}
         for driver in sorted(inventory.drivers.keys() & proposal.drivers) if existing else ():
             yield from bounds.absent_namespaces(inventory.drivers[driver], existing)

@@ -62,6 +62,9 @@ class Metrics:
         self.failing_drivers = self._gauge(
             "failing_drivers", "SharingAffinityDrivers whose extractors fail on claims."
         )
+        self.ineffective_keys = self._gauge(
+            "ineffective_keys", "Keys of SharingAffinityDrivers that let different settings share a device."
+        )
         self.mixed_devices = self._gauge(
             "mixed_devices", "Devices that claims with different keys share (expected: 0)."
         )

@@ -1,8 +1,10 @@
-"""Keeps the condition OthersAffected of each SharingAffinityDriver: which workloads wait because of it.
+"""Keeps the conditions of each SharingAffinityDriver that need a look at all workloads.
 
-The condition is first written before the devices are fenced. A replay walks all pods and claims, so it runs
-in a thread, has a time limit, and is repeated only as often as its duration allows. It waits for the lists,
-and is left out if nothing that it reads has changed. Unless a fence waits for it, it runs in spare time.
+OthersAffected says which workloads wait because of it. KeysEffective is in :mod:`keys_effective`.
+
+They are first written before the devices are fenced. A replay walks all pods and claims, so it runs in a
+thread, has a time limit, and is repeated only as often as its duration allows. It waits for the lists, and is
+left out if nothing that it reads has changed. Unless a fence waits for it, it runs in spare time.
 """
 
 from __future__ import annotations
@@ -14,18 +16,23 @@ from typing import Any, Final, NamedTuple
 
 import structlog
 
+from sharing_affinity.api import Extractor, parse_affinity_driver
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption.effects import summary, unconverted
+from sharing_affinity.engine.adoption.keys import applies
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
+from sharing_affinity.key_use import history
+from sharing_affinity.key_use.gaps import Gap
 from sharing_affinity.runtime.kube import snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES
 from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
 from sharing_affinity.runtime.process.spare_time import SpareTime
+from sharing_affinity.runtime.reporting import keys_effective
 from sharing_affinity.runtime.reporting.driver_conditions import INTERVAL
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times, make_condition
@@ -66,6 +73,7 @@ class _Replayed(NamedTuple):
     seen: int
     versions: int
     outlook: Outlook
+    gaps: list[Gap] | None
     seconds: float
 
 
@@ -97,9 +105,21 @@ class OthersAffected:
         self._due: dict[tuple[str, int], float] = {}
         """When to replay again, by UID and generation."""
         self._last: dict[tuple[str, int], _Replayed] = {}
+        self._gaps: dict[str, int] = {}
 
     async def run(self) -> None:
         """Keep the conditions of fenced drivers up to date until cancelled."""
+        try:
+            await self._run()
+        finally:
+            self._count_gaps(())  # another replica leads
+
+    def _count_gaps(self, drivers: Iterable[str]) -> None:
+        self._gaps = {name: self._gaps.get(name, 0) for name in drivers}
+        if self._metrics is not None:
+            self._metrics.ineffective_keys.set(sum(self._gaps.values()))
+
+    async def _run(self) -> None:
         seen = UNSEEN
         current: dict[tuple[str, int], str] = {}
         while True:
@@ -119,6 +139,7 @@ class OthersAffected:
                         await self.show(name, *key, spare_time=self._spare_time)
                     except (ApiError, NoAnswerError) as error:
                         log.debug("condition not written", driver=name, problem=str(error))
+            self._count_gaps(current.values())
 
     def _latest(self) -> int:
         return self._revisions.latest if self._revisions is not None else UNSEEN
@@ -127,9 +148,17 @@ class OthersAffected:
         return self._revisions is None or self._revisions.changed(seen, _TOPICS)
 
     async def _replay(
-        self, name: str, key: tuple[str, int], until: float, spare_time: SpareTime | None
-    ) -> tuple[Outlook, float]:
-        """Returns the outlook, and the seconds that its replay cost. Raises `ApiError`, `NoAnswerError`."""
+        self,
+        name: str,
+        key: tuple[str, int],
+        read: tuple[Extractor, ...],
+        until: float,
+        spare_time: SpareTime | None,
+    ) -> tuple[Outlook, list[Gap] | None, float]:
+        """Returns the outlook, the gaps of the keys, and the seconds that they cost.
+
+        Raises `ApiError`, `NoAnswerError`.
+        """
         started, cpu, seen = self._now(), time.process_time(), self._latest()
         templates = await snapshot.read(self._client, [TEMPLATES])
         take_break: Callable[[], float] = float
@@ -148,38 +177,51 @@ class OthersAffected:
             inventory = await self._ask(Engine.inventory)
             refs = await asyncio.to_thread(controllers_to_read, inventory.pods)
             controllers = await workloads.read(self._client, refs)
-            versions, last = _versions([*templates, *controllers.found.values()]), self._last.get(key)
+            versions = hash((_versions([*templates, *controllers.found.values()]), read))
+            last = self._last.get(key)
             if last is not None and last.versions == versions and not self._has_changed(last.seen):
-                return last.outlook, last.seconds
+                return last.outlook, last.gaps, last.seconds
             if spare_time is not None:
                 take_break = spare_time.breaks()
+            claims = parse_templates(templates)
+            gaps: list[Gap] | None = []
             outlook = await asyncio.to_thread(
-                replay, inventory, parse_templates(templates), {name}, more, controllers=controllers
+                replay, inventory, claims, {name}, more, controllers=controllers
             )
-            if outlook.complete:
-                self._last[key] = _Replayed(seen, versions, outlook, cost())
+            statuses = await self._ask(lambda engine: engine.driver_statuses(self._now()))
+            if name in inventory.drivers and all(applies(one) for one in statuses if one.name == name):
+                gaps = await asyncio.to_thread(keys_effective.find, name, inventory, claims, read, more)
+            if outlook.complete and gaps is not None:
+                self._last[key] = _Replayed(seen, versions, outlook, gaps, cost())
         except Exception:
             # The fence must not depend on this advice.
             if self._leading():  # an operator that is stopping can start no thread
                 log.exception("replay failed", driver=name)
                 if self._metrics is not None:
                     self._metrics.count_errors(Planner.ADOPTION)
-            outlook = Outlook(complete=False)
-        return outlook, cost()
+            outlook, gaps = Outlook(complete=False), None
+        return outlook, gaps, cost()
 
     async def show(self, name: str, uid: str, generation: int, spare_time: SpareTime | None = None) -> str:
         """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
         until = self._now() + LIMIT
         while self._blind() and self._leading() and self._now() < until:  # noqa: ASYNC110 - another thread's
             await asyncio.sleep(INTERVAL / 10)
-        outlook, seconds = Outlook(complete=False), 0.0
+        outlook, gaps, seconds = Outlook(complete=False), None, 0.0
         if not self._blind():
-            outlook, seconds = await self._replay(name, (uid, generation), until, spare_time)
+            read = history.stored(await self._client.request("GET", DRIVERS.item("", name)))
+            outlook, gaps, seconds = await self._replay(name, (uid, generation), read, until, spare_time)
         self._due[uid, generation] = self._now() + max(PAUSE, seconds / SHARE)
-        wanted = {**condition(outlook), "observedGeneration": generation}
+        self._gaps[name] = len(gaps or ())
+        conditions = (condition(outlook), keys_effective.condition(gaps))
+        await self._write(name, uid, [{**one, "observedGeneration": generation} for one in conditions])
+        return str(conditions[0]["message"])
+
+    async def _write(self, name: str, uid: str, conditions: list[dict[str, Any]]) -> None:
         stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", name))
-        known = (stored.get("status") or {}).get("conditions") or ()
-        timed = keep_times([wanted], known, format_time(time.time()))
-        if timed[0] not in known and self._leading():
-            await apply_status(self._client, DRIVERS, name, {"conditions": timed}, uid, FIELD_MANAGER)
-        return str(wanted["message"])
+        known, before = (stored.get("status") or {}).get("conditions") or (), history.stored(stored)
+        timed = keep_times(conditions, known, format_time(time.time()))
+        read = history.extended(before, parse_affinity_driver(stored).extractors)
+        if (read != before or any(one not in known for one in timed)) and self._leading():
+            status = {"conditions": timed, history.KEY_HISTORY: [one.as_json() for one in read]}
+            await apply_status(self._client, DRIVERS, name, status, uid, FIELD_MANAGER)

@@ -1,0 +1,110 @@
+"""Collects the inputs of a driver's keys from claims, claim templates, DeviceClasses and pods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from sharing_affinity.api import Claim, DeviceClass, DeviceConfig, Extractor, Pod, names
+from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.api.key_inputs import Allocated, Pending, in_scope_configs, key_inputs
+from sharing_affinity.api.pod_labels import Labels
+from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract
+
+Configs = tuple[DeviceConfig, ...]
+"""The configs in scope of one request."""
+
+
+class Sample(NamedTuple):
+    """The requests of a claim or template for the driver. ``labels`` are those of its pod, if it has one."""
+
+    requests: tuple[Configs, ...]
+    labels: Labels | None = None
+
+
+@dataclass(slots=True)
+class Samples:
+    """``pods`` has the labels of all pods and pod templates that ask for the driver's devices."""
+
+    claims: list[Sample]
+    templates: list[Sample]
+    classes: list[Configs]
+    pods: list[Labels]
+    pause: Callable[[], object] = lambda: None
+    """Is called before each evaluation, and may raise to end the work."""
+    evaluator: CelEvaluator = field(default_factory=CelEvaluator)
+    _values: dict[tuple[Extractor, Configs], str | None] = field(default_factory=dict)
+
+    def requests(self) -> list[Configs]:
+        """The different configs of all requests. Those of a DeviceClass stand for its future claims."""
+        of_claims = (configs for one in (*self.claims, *self.templates) for configs in one.requests)
+        return list(dict.fromkeys((*of_claims, *self.classes)))
+
+    def value(self, extractor: Extractor, configs: Configs) -> str | None:
+        """The value that the configs themselves give a key. Empty: they give none. None: an error."""
+        if (extractor, configs) not in self._values:
+            self.pause()
+            found = extract([replace(extractor, default="", preferred=False)], configs, self.evaluator)
+            value = "" if isinstance(found, Unsatisfied) else None
+            self._values[extractor, configs] = found.keys[0][1] if isinstance(found, Extracted) else value
+        return self._values[extractor, configs]
+
+    def lets_pass(self, extractor: Extractor, configs: Configs) -> bool:
+        """Whether a key lets a request with these configs get a device."""
+        value = self.value(extractor, configs)
+        return bool(extractor.preferred or value or (value == "" and extractor.default))
+
+    def can_read(self, extractor: Extractor) -> bool:
+        """Whether an extractor is accepted. Other checks report one that is not."""
+        cost = 0 if isinstance(extractor, LabelExtractor) else self.evaluator.estimate(extractor.expression)
+        return cost is not None and cost <= names.POOL_COST_BUDGET
+
+
+def collect(
+    driver: str,
+    claims: Iterable[Claim],
+    templates: Iterable[Claim],
+    pods: Iterable[Pod],
+    classes: Iterable[DeviceClass],
+) -> Samples:
+    """Find the samples of a driver. ``templates`` are the claims that templates make, with their names."""
+    known = {one.meta.name: one for one in classes}
+    own = {name for name, one in known.items() if _names(one, driver)}
+    of_claims, of_templates = (
+        {one.key: found for one in objects if (found := _requests(one, driver, known, own))}
+        for objects in (claims, templates)
+    )
+    labels: dict[tuple[str, str], Labels] = {}
+    asking = []
+    for pod in (pod for pod in pods if pod.claims and not pod.finished):
+        named = [key for entry in pod.claims if (key := (pod.meta.namespace, entry.claim)) in of_claims]
+        for key in named:
+            labels.setdefault(key, pod.labels)
+        if named or any((pod.meta.namespace, entry.template) in of_templates for entry in pod.claims):
+            asking.append(pod.labels)
+    return Samples(
+        [Sample(requests, labels.get(key)) for key, requests in of_claims.items()],
+        [Sample(requests) for requests in of_templates.values()],
+        [configs for one in known.values() if (configs := in_scope_configs(one.configs, driver, ""))],
+        asking,
+    )
+
+
+def _names(device_class: DeviceClass, driver: str) -> bool:
+    """Whether a selector has the driver's name. Files may lack the devices that would show a match."""
+    return any(f'"{driver}"' in text.replace("'", '"') for text in device_class.selectors)
+
+
+def _requests(
+    claim: Claim, driver: str, classes: Mapping[str, DeviceClass], own: set[str]
+) -> tuple[Configs, ...]:
+    if (allocation := claim.allocation) is not None:
+        held = {one.request: None for one in allocation.results if one.driver == driver and not one.admin}
+        return tuple(key_inputs(claim, driver, name, Allocated(allocation, None)).configs for name in held)
+    found = []
+    for name, spec in (way for request in claim.requests for way in request.alternatives()):
+        configs = key_inputs(claim, driver, name, Pending(classes.get(spec.device_class))).configs
+        if not spec.admin and (configs or spec.device_class in own):
+            found.append(configs)
+    return tuple(found)
