@@ -61,6 +61,7 @@ def settings(
         partly.update(place for place, texts in seen.items() if len(texts) < len(group))
         several.update(place for place, texts in seen.items() if len(set(texts)) > 1)
     for place, config in found.items():
+        samples.pause()
         path = place[2]
         read = [
             [one.path for one in fields_of(key.expression)] or [()] for key in working if key.reads(config)

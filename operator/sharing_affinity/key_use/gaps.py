@@ -20,7 +20,8 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from difflib import SequenceMatcher
-from typing import NamedTuple
+from operator import itemgetter
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import AffinityDriver, Extractor
 from sharing_affinity.api.config_fields import Path, fields_of
@@ -31,6 +32,9 @@ from sharing_affinity.api.unread import Unread, other_type
 from sharing_affinity.key_use.differences import Setting, settings
 from sharing_affinity.key_use.history import KEY_HISTORY
 from sharing_affinity.key_use.samples import Samples
+
+_COMPARED: Final = 128
+"""Longer names are compared by their beginning."""
 
 
 class Gap(NamedTuple):
@@ -57,7 +61,7 @@ def gaps(driver: AffinityDriver, samples: Samples, history: Iterable[Extractor] 
         elif one in working:
             found[one.name] = _of_further_field(one, every)
         elif any(samples.lets_pass(one, configs) for configs in requests):
-            found[one.name] = _of_unset_key(one, every)
+            found[one.name] = _of_unset_key(one, samples, every)
     for earlier in filter(samples.can_read, history if len(extractors) == len(driver.extractors) else ()):
         found[earlier.name] = found.get(earlier.name) or _of_earlier_key(driver, earlier, samples)
     return list(filter(None, found.values()))
@@ -88,41 +92,36 @@ def _is_set(extractor: Extractor, samples: Samples, every: Sequence[Setting]) ->
     return not found or any(found)
 
 
-def _of_unset_key(extractor: Extractor, every: Sequence[Setting]) -> Gap | None:
+def _of_unset_key(extractor: Extractor, samples: Samples, every: Sequence[Setting]) -> Gap | None:
     paths = _paths(extractor) or [(extractor.name,)]
-
-    def closeness(setting: Setting) -> tuple[bool, bool, float]:
-        names = [extractor.name, *(path[-1] for path in paths)]
-        return (
-            any(_is_in(setting.path, path) for path in paths),
-            any(is_slip(setting.path[-1], path[-1]) for path in paths),
-            max(SequenceMatcher(None, name.lower(), setting.path[-1][:63].lower()).ratio() for name in names),
-        )
-
-    def may_be_meant(setting: Setting) -> bool:
-        if setting.is_read or (setting.is_list and isinstance(extractor, FieldExtractor)):
-            return False
-        if any(closeness(setting)[:2]):
-            return True
-        return setting.differs and extractor.reads(setting.config)  # no other field of another kind
-
-    if (
-        meant := max(filter(may_be_meant, every), key=lambda one: (closeness(one), one.differs), default=None)
-    ) is None:
+    names = [name.lower() for name in (extractor.name, *(path[-1] for path in paths))]
+    ranked = []
+    for one in every:
+        if one.is_read or (one.is_list and isinstance(extractor, FieldExtractor)):
+            continue
+        samples.pause()
+        has_path = any(_is_in(one.path, path) for path in paths)
+        has_name = any(is_slip(one.path[-1], path[-1]) for path in paths)
+        if has_path or has_name or (one.differs and extractor.reads(one.config)):
+            likeness = max(_likeness(name, one.path[-1].lower()) for name in names)
+            ranked.append(((has_path, has_name, likeness, one.differs), one))
+    if not ranked:
         return None
-    effect = "it orders no devices" if extractor.preferred else "it protects nothing"
+    _, meant = max(ranked, key=itemgetter(0))
     if not extractor.reads(meant.config):
-        return _gap(extractor, other_type(extractor, meant.config), effect, meant)
-    absent = [path for path in paths if not any(_is_in(one.path, path) for one in every)]
-    if not absent:
-        problem = f"its expression gives no claim a value, so {effect}{_sharing(meant)}"
-        return Gap(
-            extractor.name,
-            "expression",
-            problem,
-            f'check its conditions; the claims have "{shorten(str(meant))}"',
-        )
-    return _gap(extractor, _other_field(extractor, absent, meant), effect, meant)
+        return _gap(extractor, other_type(extractor, meant.config), _effect(extractor), meant)
+    if absent := [path for path in paths if not any(_is_in(one.path, path) for one in every)]:
+        return _gap(extractor, _other_field(extractor, absent, meant), _effect(extractor), meant)
+    problem = f"its expression gives no claim a value, so {_effect(extractor)}{_sharing(meant)}"
+    return Gap(extractor.name, "expression", problem, "check its conditions on apiVersion and kind")
+
+
+def _likeness(name: str, other: str) -> float:
+    return SequenceMatcher(None, name[:_COMPARED], other[:_COMPARED]).ratio()
+
+
+def _effect(extractor: Extractor) -> str:
+    return "it orders no devices" if extractor.preferred else "it protects nothing"
 
 
 def _of_further_field(extractor: Extractor, every: Sequence[Setting]) -> Gap | None:
@@ -135,9 +134,7 @@ def _of_further_field(extractor: Extractor, every: Sequence[Setting]) -> Gap | N
 
 
 def _other_field(extractor: Extractor, absent: Sequence[Path], meant: Setting) -> Unread:
-    wanted = max(
-        map(".".join, absent), key=lambda path: SequenceMatcher(None, path, str(meant)[:256]).ratio()
-    )
+    wanted = max(map(".".join, absent), key=lambda path: _likeness(path, str(meant)))
     return Unread(FIELD if isinstance(extractor, FieldExtractor) else "expression", wanted, str(meant))
 
 
@@ -147,21 +144,19 @@ def _gap(extractor: Extractor, unread: Unread, effect: str, meant: Setting) -> G
 
 
 def _sharing(setting: Setting) -> str:
-    return (
-        f', and claims that differ in "{shorten(str(setting))}" can share a device' if setting.differs else ""
-    )
+    name = shorten(str(setting))
+    return f', and claims that differ in "{name}" can share a device' if setting.differs else ""
 
 
 def _of_label(extractor: LabelExtractor, samples: Samples, extractors: Sequence[Extractor]) -> Gap | None:
     present = {name for labels in samples.pods for name, value in labels.items() if value}
     if extractor.label in present:
         return None
-    wanted = extractor.label.rpartition("/")[2]
+    (domain, _, wanted), key = extractor.label.rpartition("/"), extractor.name.lower()
     for label in sorted(present - set(label_keys(extractors).values())):
-        name = label.rpartition("/")[2]
-        if is_slip(name, wanted) or extractor.name.lower() in re.split("[-_.]", name.lower()):
-            effect = "it orders no devices" if extractor.preferred else "it protects nothing"
-            effect = effect if extractor.default or extractor.preferred else "all pods wait"
+        prefix, _, name = label.lower().rpartition("/")
+        if is_slip(name, wanted) or key in (re.split("[-_.]", name) if prefix == domain else [name]):
+            effect = _effect(extractor) if extractor.default or extractor.preferred else "all pods wait"
             problem = f'no pod has the label "{extractor.label}", so {effect}'
             return Gap(extractor.name, POD_LABEL, problem, f'did you mean "{label}"?')
     return None
@@ -176,12 +171,8 @@ def _of_earlier_key(driver: AffinityDriver, earlier: Extractor, samples: Samples
         f"restore the earlier extractor; to accept the change, run `kubectl patch sad {driver.meta.name} "
         f"""--subresource=status --type=merge -p '{{"status":{{"{KEY_HISTORY}":null}}}}'`"""
     )
-    return Gap(
-        earlier.name,
-        "",
-        f"since the key was {change}, {subject} that it kept apart can share a device",
-        remedy,
-    )
+    problem = f"since the key was {change}, {subject} that it kept apart can share a device"
+    return Gap(earlier.name, "", problem, remedy)
 
 
 def _earlier_values(driver: AffinityDriver, earlier: Extractor, samples: Samples) -> Iterable[set[str]]:

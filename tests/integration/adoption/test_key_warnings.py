@@ -8,6 +8,7 @@ from harness.operator import MERGE, command, eventually
 
 from e2e.errors import ClusterError
 
+FLAGS = ("--fence-settle=1", "--cool-down=2")
 RIGHT = {"name": "subnet", "field": "subnetID", "default": "none"}
 TIER = {"name": "tier", "podLabel": "example.com/tier", "default": "none"}
 

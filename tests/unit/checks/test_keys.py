@@ -91,6 +91,16 @@ def test_files_with_a_key_that_reads_nothing_get_a_warning(cli, command, wrong, 
     assert "seventy" not in warning
 
 
+def test_an_expression_with_a_wrong_condition_is_a_warning():
+    guarded = {
+        "name": "vlan",
+        "default": "1",
+        "expression": 'parameters.kind == "NicConfig" ? parameters.vlan : ""',
+    }
+    (warning,) = preflight(cluster([SUBNET], {"vlan": "7"}, {"vlan": "8"}), [SUBNET, guarded])
+    assert warning.startswith("key vlan: its expression gives no claim a value, so it protects nothing")
+
+
 @pytest.mark.parametrize("optional", [{}, {"default": "1"}], ids=str)
 def test_lint_notices_configs_without_a_kind(cli, optional):
     key = {"name": "mtu", "kind": "NetworkConfig", "field": "mtu", **optional}
@@ -109,6 +119,7 @@ def test_lint_notices_configs_without_a_kind(cli, optional):
         ([SUBNET, {**VLAN, "kind": "BondConfig"}], [{"ifName": "net1"}, {"ifName": "net2"}]),
         ([SUBNET, {**SUBNET, "name": "bond", "kind": "BondConfig", "default": "-"}], [{}, {"subnetID": "B"}]),
         ([SUBNET, TIER], [{"labels": {"example.com/team": "a"}}, {"labels": {"app": "b"}}]),
+        ([{**TIER, "name": "index"}], [{"labels": {"apps.kubernetes.io/pod-index": n}} for n in "01"]),
     ],
     ids=[
         "own field of a pod",
@@ -119,6 +130,7 @@ def test_lint_notices_configs_without_a_kind(cli, optional):
         "unused kind",
         "same field",
         "label",
+        "label of a StatefulSet",
     ],
 )
 def test_a_right_set_up_is_silent(extractors, pods):
