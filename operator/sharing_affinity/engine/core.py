@@ -47,6 +47,7 @@ from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.stuck import Stuck, stuck_on
+from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,
@@ -236,7 +237,7 @@ class Engine:
 
     def explain(self, pod: PodKey, now: float) -> Decision:
         """As :meth:`decide`, but the diagnosis covers every node in detail, and there may be advice."""
-        decision = self._cycle.decide(pod, now, lambda: "", detail=1 << 30)
+        decision = self._cycle.decide(pod, now, any_share, detail=1 << 30)
         if found_no_node(decision):
             stalls, admission = self._rollouts.stalls, self._preemption.admission
             with suppress(NotReady):
@@ -389,7 +390,7 @@ class Engine:
 
     def releases(self, now: float) -> tuple[Release, ...]:
         """The next steps to free unused allocations. Call this after changes, and regularly."""
-        others = self._releases.due(now, lambda pod: self.decide(pod, now, lambda: ""))
+        others = self._releases.due(now, lambda pod: self.decide(pod, now, any_share))
         return (*self.urgent_releases(now), *others)
 
     def urgent_releases(self, now: float) -> tuple[Release, ...]:

@@ -10,6 +10,7 @@ from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
 from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting
+from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.inspection import bounds, unstarted_holders
 from sharing_affinity.inspection.preemption import pod_fields
 from sharing_affinity.inspection.simulation import JSON, Simulation
@@ -21,8 +22,8 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     waiting = [*engine.waiting_pods(), *_misfits(simulation)]
     plan = engine.scale_up_at_once(now)
     served = Counter(plan.served.values())
-    search = engine.drains(now, str)
-    repacking = engine.drains(now, str, repacking=True)
+    search = engine.drains(now, any_share)
+    repacking = engine.drains(now, any_share, repacking=True)
     names = (
         {driver for driver, _ in engine.affinity_pools()}
         | {group.driver for group in waiting}

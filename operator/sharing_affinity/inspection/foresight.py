@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sharing_affinity.engine.evaluations import final_answer
+from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import makes_plans
 from sharing_affinity.inspection import offline
 from sharing_affinity.inspection.offline import check_stored as check_stored
@@ -18,7 +19,7 @@ def plan_all(simulation: Simulation) -> None:
     for key in engine.pods():
         offline.decide(engine, key, now - offline.EPOCH)
     # Only its turn in the queue offers a refused pod for a plan.
-    engine.work(now, lambda: "")
+    engine.work(now, any_share)
     for uid in engine.assumed():
         engine.forget(uid)
     final_answer(lambda: engine.plan(now), engine.extract)

@@ -46,6 +46,15 @@ def released(w):
     return [release.name for release in w.engine.releases(w.now)]
 
 
+def test_explain_lets_the_members_of_a_gang_share_devices():
+    names = [f"a{number}" for number in range(5)]
+    claims = (o.claim(name, "A", requests=[o.request(slots="8")]) for name in names)
+    w = nics(group("a", 5), *claims, *(o.pod(name, schedulingGroup={"podGroupName": "a"}) for name in names))
+    assert settle(w) == []
+    for decision in w.decide("a0"), w.engine.explain(("default", "a0"), w.now):
+        assert str(decision.finding) == "PodGroup a needs 5 pods, and only 4 get a node and devices"
+
+
 def test_a_gang_waits_for_its_group_its_members_and_their_claims():
     w = nics(*members("a1"))
     assert settle(w) == []

@@ -19,6 +19,11 @@ from sharing_affinity.engine.types import Placed
 from sharing_affinity.locks import DeviceId, Hold
 
 
+def any_share() -> str:
+    """Return a share ID for a decision that is never written. With an empty one, it holds whole devices."""
+    return "share"
+
+
 class WhatIf:
     """An undo log. The end of its ``with`` block undoes the changes, the newest first."""
 

@@ -24,7 +24,7 @@ from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.stuck import is_stuck, stuck_users
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.state.what_if import WhatIf, any_share
 from sharing_affinity.engine.types import Reason, Unplaced
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.preemption import Victims
@@ -111,7 +111,7 @@ def can_follow(attempt: Attempt, node: Node, plan: Plan) -> bool:
 
 def is_served_soon(placer: Placer, state: ClusterState, pod: Pod, now: float) -> bool:
     """Whether a device only waits to settle, or was freed since the pod's turn. Raises `NotReady`."""
-    decision = placer.decide(pod.key, state.soon(now), lambda: "", 0)
+    decision = placer.decide(pod.key, state.soon(now), any_share, 0)
     if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
         raise NotReady(())
     return not isinstance(decision, Unplaced)
