@@ -205,6 +205,10 @@ def test_a_pod_moves_only_if_its_replacement_gets_the_same_key_from_a_label(
     dump.labels["tier"] = of_pod
     dump.controller["spec"]["template"]["metadata"]["labels"] |= {"tier": of_template} if of_template else {}
     assert dump.outcome(cli) == (moves, moves)
+    for mode in "off", "close":
+        flags = "--repack=true", f"--lock-preemption={mode}"
+        said = cli.run("explain", "pod", "waiter", *flags, "-f", dump.file)[1]
+        assert (Stay.OTHER_LABEL in " ".join(said.split())) != moves
 
 
 def test_the_last_ready_pod_of_a_stuck_rollout_stays(cli):

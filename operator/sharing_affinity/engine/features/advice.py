@@ -115,8 +115,8 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         return forbidden
     if pod.meta.uid in plans.evicted and not state.reservations.awaits_victims(pod):
         return Cause.EVICTED_IN_VAIN()
-    unplanned = closing and pod.key not in plans.by_pod
-    if unplanned and (spread := _spread_out(state, planner, repacker)):
+    expects_moves = closing and (state.options.repack or pod.key not in plans.by_pod)
+    if expects_moves and (spread := _spread_out(state, planner, repacker)):
         return spread
     if not closing or mode != LockPreemption.OFF or _is_one_exclusive(state, closing.devices):
         return None
