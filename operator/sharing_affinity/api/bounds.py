@@ -53,7 +53,7 @@ class AcceptedValues:
                 own = f"claim has {key}={shorten(value)}"
                 names["accepted"] = _around(accepted, index)
                 if label_keys and key in label_keys:
-                    own = f"pod has {key}={shorten(value)}"
+                    own = f"the pod gets {key}={shorten(value)}"
                     return Variant.LABEL_NOT_ACCEPTED(**names, label=label_keys[key], values=own)
                 # Events name no value of a claim, so the nearest accepted one points to a typo.
                 if meant := next((one for one in _near(accepted, index) if is_slip(value, one)), ""):

@@ -836,15 +836,22 @@ class Variant(Enum):
     )
     LABEL_NOT_ACCEPTED = (
         Cause.NOT_ACCEPTED,
-        "the value of pod label {label} (sharing affinity key {key}) is not accepted for driver {driver}",
+        "pod label {label} (sharing affinity key {key}) is missing, or its value is not accepted for driver "
+        "{driver}",
         "set the label of the pod or its pod template to one of these values: {accepted}",
         Actor.OWNER,
     )
     LOCKED_BY_LABEL = (
         Cause.LOCKED,
-        Cause.LOCKED.text + " (pod label {labels})",
+        Cause.LOCKED.text + " ({labels})",
         Cause.LOCKED.advice,
         Actor.NOBODY,
+    )
+    OLDER_THAN_LABEL = (
+        Cause.UNKNOWN_LOCK,
+        "device has holders that are older than sharing affinity key {key} (pod label {label})",
+        "give the key a default, or recreate the pods of these holders",
+        Actor.ADMINISTRATOR,
     )
     NO_ROOM_FOR_LABELS = (
         Cause.LARGE_CONFIGS,

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from sharing_affinity.api import Claim, Extractor, parse_affinity_driver
+from sharing_affinity.api import AffinityDriver, Claim, Extractor, parse_affinity_driver
 from sharing_affinity.api.custom_objects import SHARE_WITHIN
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.verdicts import OK, WARNING, Finding
 from sharing_affinity.engine import DriverStatus
@@ -19,6 +20,7 @@ from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.key_use import history
 from sharing_affinity.key_use.counts import Count, counts
 from sharing_affinity.key_use.gaps import gaps
+from sharing_affinity.manifests.first_mistakes import misplaced_labels
 
 CHECK: Final = "keys"
 
@@ -46,6 +48,17 @@ def findings(
         )
     for gap in gaps(driver, samples, earlier):
         yield Finding(CHECK, WARNING, f"{subject}, key {gap.key}: {gap.problem}", gap.remedy)
+
+
+def of_workloads(
+    drivers: Iterable[AffinityDriver], workloads: Iterable[Mapping[str, Any]]
+) -> Iterator[Finding]:
+    """Find the workloads that have the label of a key in the wrong place."""
+    labels = {label for driver in drivers for label in label_keys(driver.extractors).values()}
+    for raw in workloads:
+        for problem in misplaced_labels(raw, labels):
+            name = f"{raw['kind']} {raw['metadata'].get('namespace')}/{raw['metadata']['name']}"
+            yield Finding(CHECK, WARNING, f"{name}: its pods lack a label that it has itself", problem)
 
 
 def _of(count: Count, noun: str) -> str:

@@ -40,7 +40,7 @@ def _lock_of(engine: Engine, driver: str, pool: str, name: str) -> DeviceLock:
 def with_holders(engine: Engine, node: NodeVerdict) -> NodeVerdict:
     """Add the holders to the verdicts on such devices. The engine leaves them out, because of Events."""
     devices = tuple(
-        replace(d, reason=Cause.UNKNOWN_LOCK(values=of_device(engine, d.driver, d.pool, d.device)))
+        replace(d, reason=replace(d.reason, values=of_device(engine, d.driver, d.pool, d.device)))
         if d.reason.cause is Cause.UNKNOWN_LOCK
         else d
         for d in node.devices

@@ -15,7 +15,7 @@ from sharing_affinity.api import BadObject, DeviceConfig, Extractor, MetadataSli
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.config_fields import plain_field
 from sharing_affinity.api.cost_advice import field_advice, quoted
-from sharing_affinity.api.extractors import FieldExtractor, expression_for
+from sharing_affinity.api.extractors import FieldExtractor, expression_for, label_keys
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.api.spelling import misspelt
@@ -73,6 +73,10 @@ def find(documents: Collection[Document]) -> Iterator[Mistake]:
     for document, owner in owners:
         for index, extractor in enumerate(owner.extractors):
             first.setdefault(owner.driver, {}).setdefault(extractor, (document, index))
+    labels = {label for extractors in first.values() for label in label_keys(extractors).values()}
+    for document in documents if labels else ():
+        for problem in misplaced_labels(document.raw, labels):
+            yield Mistake(document, "metadata.labels", problem)
     configs, evaluator = configs_of(one.raw for one in documents), CelEvaluator()
     for driver, extractors in first.items():
         own = configs.get(driver, [])
@@ -85,6 +89,15 @@ def find(documents: Collection[Document]) -> Iterator[Mistake]:
         keeps = values_at([d.raw for d, m in owners if m.driver == driver], f"spec.{KEEPS_SETTING}", bool)
         if any(not extractor.preferred for extractor in extractors) and not any(keeps):
             yield from _not_shareable(driver, documents)
+
+
+def misplaced_labels(raw: Mapping[str, Any], labels: Collection[str]) -> Iterator[str]:
+    """Find the labels of keys that a workload has, and its pod template lacks."""
+    paths = ("spec.template", "spec.jobTemplate.spec.template")
+    for template in (one for path in paths for one in values_at(raw, path, dict)):
+        own, of_pods = (next(values_at(one, "metadata.labels", dict), {}) for one in (raw, template))
+        for label in sorted((own.keys() & labels) - of_pods.keys()):
+            yield f"a sharing affinity key reads {label} from pods, so move this label into the pod template"
 
 
 def _unread(document: Document, path: str, extractor: Extractor, found: Unread) -> Mistake:

@@ -3,6 +3,7 @@
 import pytest
 import yaml
 from harness import objects as o
+from harness.apps import template, workload
 from harness.commands import Cli
 from harness.preempting import Preempting
 
@@ -204,3 +205,38 @@ def test_a_list_of_extractors_can_name_a_label_only_for_a_driver_object():
     assert extractors_file.parse(listed, "list", of_driver=True) == expected
     with pytest.raises(extractors_file.FileError):
         extractors_file.parse(listed, "list")
+
+
+def test_only_the_key_from_a_label_is_called_one(cli):
+    w = cluster(o.SUBNET, TIER)
+    w.start("holder", "A", labels=ONLINE)
+    w.start("waiter", "B")
+    said = f"key subnet, tier (tier is pod label {LABEL}) (the pod gets subnet=B,tier=none)"
+    assert said in text(cli, w, "explain", "pod", "waiter")
+
+
+def test_a_waiter_learns_that_holders_are_older_than_a_key_without_a_default(cli):
+    w = cluster()
+    w.start("old", None)
+    w.show(o.affinity_driver([NEEDED]))
+    w.start("waiter", None, labels=ONLINE)
+    for said in w.answers["waiter"].message, text(cli, w, "explain", "pod", "waiter"):
+        assert f"older than sharing affinity key tier (pod label {LABEL})" in said
+        assert "the key a default" in said
+
+
+def test_a_lock_limit_names_the_label():
+    w = cluster(TIER, devices=2, lockLimits={"default": 1})
+    w.start("holder", None, labels=ONLINE)
+    w.start("waiter", None, labels=OFFLINE)
+    assert f"joins only pods with the same value of label {LABEL}" in w.answers["waiter"].message
+
+
+@pytest.mark.parametrize("in_template", [False, True])
+def test_a_label_on_the_workload_itself_is_a_warning(cli, in_template):
+    w, deployment = cluster(TIER), workload("Deployment", "chat", "nic")
+    deployment["metadata"]["labels"] = ONLINE
+    deployment["spec"]["template"]["metadata"]["labels"] |= ONLINE if in_template else {}
+    w.objects |= {"template": template("nic", o.claim("any")["spec"]), "deployment": deployment}
+    for said in text(cli, w, "lint"), text(cli, w, "simulate"), str(preflight(w, TIER)):
+        assert ("move this label into the pod template" in said) is not in_template

@@ -152,7 +152,10 @@ def _pools(
                     f"{driver}/{pool.pool}/{device.device}: {device.reason} ({odd_holders.describe(device)})"
                 )
                 claims = f"the {odd_holders.named_first(device)} claim(s) named first"
-                remedy = f"undo a recent change of extractors; else delete the pods of {claims}"
+                remedy = (
+                    "undo a recent change of extractors, or give a new key a default; "
+                    f"else delete the pods of {claims}"
+                )
                 yield Finding("devices", WRONG, found, remedy)
     for (reason, message), affected in problems.items():
         yield Finding("slices", WRONG, f"driver {driver}, pool {some(affected)}: {message}", _look_up(reason))

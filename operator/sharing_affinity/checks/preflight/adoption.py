@@ -163,6 +163,8 @@ def findings(
         yield from of_bounds
         for status in (one for one in engine.driver_statuses(now) if one.name in proposal.drivers):
             yield from keys.of_change(status, inventory, claims, stored.get(status.name))
+        proposed = (inventory.drivers[name] for name in inventory.drivers.keys() & proposal.drivers)
+        yield from keys.of_workloads(proposed, listed)
         existing = {raw["metadata"]["name"] for raw in objects.values() if raw["kind"] == "Namespace"}
         for driver in sorted(inventory.drivers.keys() & proposal.drivers) if existing else ():
             yield from bounds.absent_namespaces(inventory.drivers[driver], existing)

@@ -66,6 +66,8 @@ _REMEDIES: Final[Mapping[Cause | Variant | None, str]] = {
     ),
     Cause.NOT_ACCEPTED: "add the value to spec.acceptedValues, or have its owner change it",
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",
+    Variant.LABEL_NOT_ACCEPTED: "add the label's value or the key's default to spec.acceptedValues, or have "
+    "the pod's owner set the label",
     Variant.NO_LABEL: "add the label to the pod template, or give the extractor a default",
     Variant.LOCKED_BY_LABEL: "it shares a device with other values today; add devices, or use fewer values",
 }

@@ -91,6 +91,11 @@ def _of_bounds(
     for way in claims.holding():
         if Cause.LOCK_LIMIT in causes and way.spec.count > 1:
             yield from _above_limit(state, claims, way)
+        labels = {label for pool, _ in reader.extractor_sets(way) for label in pool.label_keys.values()}
+        if Cause.LOCK_LIMIT in causes and labels:
+            yield Correction(
+                f"the pod joins only pods with the same value of label {some(sorted(labels), 8)}"
+            )
         change = _in_class(claims, way)
         refusals = (keys for _, _, keys in reader.keyed(claims, way) if isinstance(keys, Finding))
         if change and any(one.variant is not Variant.LABEL_NOT_ACCEPTED for one in refusals):

@@ -13,6 +13,7 @@ from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import NAMESPACE_KEY, render
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
+from sharing_affinity.engine.workloads.held_labels import held_labels
 from sharing_affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
 from sharing_affinity.locks import DeviceId, LockState
 from sharing_affinity.pools import REMEDIES, PoolState
@@ -163,6 +164,10 @@ def _affinity_reason(
         return Cause.CANNOT_JUDGE(problem=extraction.message)
     occupancy = state.ledger.occupancy(candidate.id)
     if occupancy.state is LockState.UNRECONSTRUCTABLE:
+        claims = (state.claims.get((hold.namespace, hold.claim)) for hold in occupancy.holds if label_keys)
+        held = (one for claim in claims if claim for one in held_labels(claim, state.pools))
+        if older := next((one.extractor for one in held if not one.value), None):
+            return Variant.OLDER_THAN_LABEL(key=older.name, label=older.label)
         return Cause.UNKNOWN_LOCK()
     if occupancy.keys != extraction.keys:
         joins = problem.claims[leaf.claim].only_joins and not _may_be_set(problem, candidate, extraction)
@@ -171,9 +176,12 @@ def _affinity_reason(
             # Further names would tell which settings the other namespace has in common with the claim.
             foreign = occupancy.holds and NAMESPACE_KEY in keys
             differing = NAMESPACE_KEY if foreign else ", ".join(sorted(keys))
-            if not (joins or foreign) and (labels := sorted(label_keys[k] for k in keys & label_keys.keys())):
-                values = f"pod has {render(extraction.keys)}"
-                return Variant.LOCKED_BY_LABEL(keys=differing, labels=", ".join(labels), values=values)
+            if not (joins or foreign) and (of_labels := sorted(keys & label_keys.keys())):
+                labels = ", ".join(
+                    f"{f'{key} is ' * (len(keys) > 1)}pod label {label_keys[key]}" for key in of_labels
+                )
+                values = f"the pod gets {render(extraction.keys)}"
+                return Variant.LOCKED_BY_LABEL(keys=differing, labels=labels, values=values)
             cause = Cause.NO_LOCK if joins else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
     return Cause.TAINTED_LATELY() if candidate.id in problem.unsettled else None
