@@ -9,7 +9,7 @@ from harness.operator import MERGE, command, eventually
 from e2e.errors import ClusterError
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
-RIGHT = {"name": "subnet", "field": "subnetID", "default": "none"}
+RIGHT = {"name": "subnet", "field": "subnet", "default": "none"}
 TIER = {"name": "tier", "podLabel": "example.com/tier", "default": "none"}
 
 
@@ -58,10 +58,10 @@ def test_a_key_that_reads_nothing_is_said_until_it_is_corrected(operator, site, 
     site.declare(wrong)
     for counts, (warning,) in before, keys(site, "doctor"):
         assert counts == ["of 2 claim(s), 0 give a value, 2 take the default"]
-        assert warning["remedy"] == 'did you mean "subnetID"?'
+        assert warning["remedy"] == 'did you mean "subnet"?'
     eventually("the condition", lambda: effective(site) == "False", process=operator)
     message = conditions(site)["KeysEffective"]["message"]
-    assert ("subnetID" in message, "seventy" in message) == (True, False)
+    assert ('"subnet"' in message, "seventy" in message) == (True, False)
     eventually("the metric", lambda: operator.metric("ineffective_keys") == 1)
     change(site, sharingAffinity=[RIGHT])
     eventually(
