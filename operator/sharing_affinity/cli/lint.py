@@ -3,7 +3,7 @@
 Checks SharingAffinitySlices and SharingAffinityDrivers against their schema, compiles every extractor, adds
 up the estimated costs, and validates pools by all slices in the files. ResourceSlices are optional. Without
 them, the number of slices and the taints of a pool are not checked. SharingAffinityNodeGroups are checked
-against their schema.
+against their schema. Pods, workloads, claims, templates and DeviceClasses are checked as by the API server.
 """
 
 from __future__ import annotations
@@ -29,13 +29,14 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "lint",
-        help="check files with extractors and slices; needs no cluster",
+        help="check extractors, slices and workloads; needs no cluster",
         description="Check SharingAffinitySlices and SharingAffinityDrivers: schema, CEL expressions, their "
         "cost, and the rules of pools. ResourceSlices are optional. With them, also the pool's size and its "
-        "taints are checked. SharingAffinityNodeGroups are checked against their schema.",
+        "taints are checked. SharingAffinityNodeGroups are checked against their schema. Pods, workloads, "
+        "claims, their templates and DeviceClasses are checked for what the API server would refuse.",
         epilog=_EPILOG,
     )
-    _arguments.add_manifests(parser, "slices to check")
+    _arguments.add_manifests(parser, "objects to check")
     _arguments.add_kubernetes_version(parser, with_cluster=False)
     parser.add_argument(
         "--target",
@@ -69,22 +70,28 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.checks.lint.native import native_findings
     from sharing_affinity.checks.lint.slices import KINDS, lint
     from sharing_affinity.checks.lint.warnings import warnings
+    from sharing_affinity.checks.lint.workloads import refusals
     from sharing_affinity.cli import _arguments
-    from sharing_affinity.manifests import kinds
+    from sharing_affinity.manifests import kinds, validation
     from sharing_affinity.manifests.documents import read, warn
     from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
 
     _arguments.require_files(args)
     # A wrong apiVersion of our own kinds is a finding.
     ours = (*EXTRACTOR_KINDS, names.NODE_GROUP_KIND)
-    documents = kinds.of_interest(read(args.filename, args.recursive), any_version=ours)
-    count = sum(document.raw["kind"] in KINDS for document in documents)
+    documents = kinds.of_interest(
+        read(args.filename, args.recursive), any_version=ours, also=validation.is_checked
+    )
+    count = sum(
+        document.raw["kind"] in KINDS or validation.is_checked(document.raw) for document in documents
+    )
     if not count:
         raise CommandError(
-            "nothing to check: the files have no slices, SharingAffinityDrivers or node groups"
+            "nothing to check: the files have no slices, SharingAffinityDrivers, node groups, pods or claims"
         )
     native = args.target == "native"
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version, native=native)
+    findings += refusals(documents, args.kubernetes_version)
     if native:
         findings += native_findings(documents)
     warn(doubts := list(warnings(documents, findings)))

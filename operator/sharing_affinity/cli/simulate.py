@@ -48,7 +48,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser.add_argument(
         "--fail-on-pending",
         action="store_true",
-        help="exit with 1 if a pod would stay pending, or if a rollout stops or can stop",
+        help="exit with 1 if a pod would be refused or stay pending, or if a rollout stops or can stop",
     )
     parser.add_argument(
         "-n",
@@ -151,6 +151,8 @@ def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) 
     problems = [f"{len(waiting)} pod(s) would stay pending: {some(waiting)}"] if waiting else []
     problems += [f"{stalled} rollout(s) stop or can stop"] if stalled else []
     problems += ["pods can stay pending if the workloads start in turn"] if fewer_in_turn else []
+    if failed := simulation.failed:
+        problems.append(f"{len(failed)} object(s) would be refused or would not work: {some(failed)}")
     if problems:
         raise CommandError("; ".join(problems), FINDINGS)
 

@@ -36,13 +36,15 @@ from sharing_affinity.manifests import (
     driver_names,
     first_mistakes,
     kinds,
+    mismatches,
+    quoting,
     typos,
     volumes,
     workloads,
 )
 from sharing_affinity.manifests.claim_templates import TEMPLATE
 from sharing_affinity.manifests.documents import Document, InputError, read, warn
-from sharing_affinity.manifests.inventory import EPOCH, Inventory, identity_of
+from sharing_affinity.manifests.inventory import EPOCH, REFUSED, Inventory, identity_of
 from sharing_affinity.manifests.native_pools import assumed_fence, has_native_field
 from sharing_affinity.manifests.new_pods import PodDefaults
 
@@ -89,7 +91,12 @@ def build(
     ``now`` is the time in the cluster of ``stored``. By default, its youngest pod was just created.
     ``unlisted`` are the kinds that the caller may not list there.
     """
-    inventory = Inventory(documents, namespace or "default", stored, unlisted)
+    inventory = Inventory(documents, namespace or "default", stored, unlisted, options.kubernetes_version)
+    if inventory.refused:
+        try:  # what cannot even be read is bad input
+            _Loader(Inventory(inventory.refused), options).load(now, apply=False)
+        except InputError as error:
+            inventory.problems += error.lines
     simulation = _Loader(inventory, options).load(now, apply=True)
     # Only a second run needs the input in memory.
     if simulation.rollouts or sum(bool(rollout.made) for rollout in simulation.applied) > 1:
@@ -107,6 +114,7 @@ class _Loader:
         self._inventory, self._defaults = inventory, PodDefaults(inventory)
         self._engine = Engine(replace(options, bind_wait=0.0))  # no pod is ever bound
         self._simulation = Simulation(self._engine, {}, {}, {})
+        self._manifests = {identity_of(one.raw) for one in inventory.manifests}
         self._claims: list[Claim] = []
         self._pods: list[Pod] = []
 
@@ -116,8 +124,10 @@ class _Loader:
             try:
                 self._take(document)
             except BadObject as error:
-                found = inventory.problems if document.origin else simulation.warnings
-                found.append(document.describe(error.path, error.problem))
+                if document.origin:
+                    inventory.reject(document, error.path, error.problem)
+                else:
+                    simulation.warnings.append(document.describe(error.path, error.problem))
                 if document.raw["kind"] == "ResourceClaim":  # in a cluster, it still holds its devices
                     self._engine.observe(Applied(document.raw), EPOCH)
         self._shift_ends(now)
@@ -125,7 +135,7 @@ class _Loader:
         self._stop_start_times(now)
         plans = workloads.plans(inventory, self._defaults, self._engine.options.kubernetes_version)
         if inventory.problems:
-            raise InputError(dict.fromkeys(inventory.problems))
+            raise InputError(dict.fromkeys((*inventory.problems, *inventory.misplaced)))
         self._show_workloads(plans)
         made = [document for plan in plans for document in self._start(plan)]
         # Of two volume claims with one name, the later one counts.
@@ -145,13 +155,24 @@ class _Loader:
         self._assume_native_feature()
         extract_all(self._engine)
         self._check_bounds()
+        if apply:
+            self._check_names()
         for mistake in first_mistakes.find(inventory.objects.values()) if apply else ():
             if not mistake.of_claims:  # otherwise the answer for the pod says it
                 inventory.notes.add(mistake.document, mistake.path, mistake.problem)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         simulation.has_node_groups = any(key[0] == names.NODE_GROUP_KIND for key in inventory.objects)
         simulation.warnings += driver_names.misnamed(inventory.objects.values())
+        unused = driver_names.without_driver(inventory.manifests, inventory.objects.values())
+        simulation.failed = [*(inventory.notes.failed | dict.fromkeys(one.title for one in unused))]
         return simulation
+
+    def _check_names(self) -> None:
+        inventory, documents = self._inventory, self._inventory.objects.values()
+        for document, path, problem in mismatches.find(inventory.manifests, documents):
+            inventory.notes.add(document, path, problem, fails=True)
+        for document, path, problem in quoting.unmatched_values(documents):
+            inventory.notes.add(document, path, problem)
 
     def _restore_last_settings(self) -> None:
         for raw in self._inventory.pool_views:
@@ -223,6 +244,8 @@ class _Loader:
             unknown = pod.unsupported
             if not document.origin:
                 simulation.of_cluster.add(pod.key)
+            elif self._is_new(document) and not raw.get("status"):
+                simulation.created.add(pod.key)
             if kueue.has_topology(raw):
                 simulation.in_topology.add(pod.key)
         elif kind == "ResourceClaim":
@@ -243,18 +266,24 @@ class _Loader:
             if kind in ("DeviceClass", names.DRIVER_KIND):
                 view = parse_class(raw) if kind == "DeviceClass" else parse_affinity_driver(raw)
                 unknown = view.unsupported
-        by_schema = dict(crd_schema.unknown_fields(raw)) if document.origin else {}
-        found = {path: typos.describe(path) or _UNKNOWN_FIELD for path in unknown}
-        if kind in (TEMPLATE, "ResourceSlice", "DeviceTaintRule") and document.origin:
-            found |= typos.find(raw)
-        for path, text in (found | by_schema).items():
-            self._inventory.notes.add(document, path, text)
+        if document.origin:
+            self._note_fields(document, unknown)
+
+    def _note_fields(self, document: Document, unsupported: Iterable[str]) -> None:
+        notes = self._inventory.notes
+        for path, text in crd_schema.unknown_fields(document.raw):
+            notes.add(document, path, text, fails=self._is_new(document))
+        for path, text in typos.find(document.raw):
+            notes.add(document, path, text, fails=self._is_new(document))
+        for path in unsupported:
+            if not notes.has(document, path, other_than=_UNKNOWN_FIELD):
+                notes.add(document, path, _UNKNOWN_FIELD)
 
     def _is_refused(self, pod: Document, spec: Reader) -> bool:
         """Note what admission says about a new pod. A refused pod leaves the inventory."""
-        verdict = self._defaults.runtime_classes.judge(spec)
+        verdict = self._defaults.judge(spec)
         if verdict.problem:
-            self._inventory.notes.add(pod, verdict.path, verdict.problem)
+            self._inventory.notes.add(pod, verdict.path, verdict.problem, fails=verdict.refused)
         if verdict.refused:
             del self._inventory.objects[identity_of(pod.raw)]
         return verdict.refused
@@ -266,8 +295,10 @@ class _Loader:
         fields, schema = _SCHEMAS[kind], crd_schema.schema_of(crd_schema.PLURALS[kind])
         for path, problem in crd_schema.SchemaChecker().check(crd_schema.as_stored(document.raw), schema):
             if path.startswith(fields) and not problem.startswith(crd_schema.UNKNOWN_FIELD):
-                inventory.problems.append(document.describe(path, problem))
+                inventory.reject(document, path, problem)
                 valid = False
+            elif self._is_new(document) and not problem.startswith(crd_schema.UNKNOWN_FIELD):
+                inventory.notes.add(document, path, f"{problem} {REFUSED}", fails=True)
         return valid
 
     def _start(self, plan: workloads.Plan) -> list[Document]:
@@ -310,4 +341,10 @@ class _Loader:
                 self._inventory.notes.add(document, path, problem)
 
     def _refuse(self, document: Document, message: str) -> None:
-        self._inventory.notes.add(document, "spec.sharingAffinity", f"not accepted: {message}")
+        self._inventory.notes.add(
+            document, "spec.sharingAffinity", f"not accepted: {message}", fails=self._is_new(document)
+        )
+
+    def _is_new(self, document: Document) -> bool:
+        """Whether an object is a manifest, and no part of a dump."""
+        return identity_of(document.raw) in self._manifests

@@ -38,4 +38,9 @@ def find(simulation: Simulation) -> Pending:
             found.waiting.append(key)
         elif pod.claims:
             found.unchecked.append(key)
+    # No scheduler sees a pod that is created with a node, so nothing allocates its claims.
+    for key in sorted({*simulation.created, *(key for one in simulation.applied for key in one.made)}):
+        new = simulation.every_pod.get(key)
+        if new and new.node_name and simulation.settled_on(new) is None:
+            found.waiting.append(key)
     return found

@@ -67,6 +67,8 @@ class Simulation:
     decisions: dict[PodKey, Decision] = field(default_factory=dict)
     notes: dict[PodKey, str] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
+    failed: list[str] = field(default_factory=list)
+    """The objects of the files that would be refused or would not work. The ``warnings`` say why."""
     now: float = EPOCH
     outage: Finding | None = None
     """Why the operator of the cluster allocates nothing."""
@@ -97,6 +99,8 @@ class Simulation:
     beside them. The flag says whether other nodes would have done too."""
     of_cluster: set[PodKey] = field(default_factory=set)
     """The pods that were read from a cluster, and are not in the files."""
+    created: set[PodKey] = field(default_factory=set)
+    """The pods of the files that have neither a UID nor a status."""
     moves: list[JSON] = field(default_factory=list)
     """What repacking has done."""
     starts: Counter[str] = field(default_factory=Counter)

@@ -18,6 +18,7 @@ from kubernetes_cel import Environment, from_json, types
 from kubernetes_cel.libraries import ADMISSION
 from kubernetes_cel.patterns import compile_pattern
 from sharing_affinity.api import names
+from sharing_affinity.api.spelling import misspelt
 from sharing_affinity.api.unread import without_version
 from sharing_affinity.command_errors import suggestion
 
@@ -72,18 +73,22 @@ def unknown_fields(raw: Mapping[str, Any]) -> Iterator[Finding]:
 class SchemaChecker:
     """Checks values against a structural schema."""
 
+    def __init__(self) -> None:
+        self._root: Mapping[str, Any] = {}
+
     @cached_property
     def _environment(self) -> Environment:
         return Environment({"self": types.dyn}, ADMISSION)
 
     def check(self, value: Any, schema: Mapping[str, Any], path: str = "") -> Iterator[Finding]:
         """Return all findings by path."""
+        if not path:
+            self._root = schema
         kind = schema.get("type", "object")
         allowed = _KINDS[kind]
         checked: Any = value
         if not isinstance(value, allowed) or (isinstance(value, bool) and kind != "boolean"):
-            needs_quotes = kind == "string" and isinstance(value, int | float)
-            yield path, f"must be of type {kind}{'; put it in quotes' if needs_quotes else ''}"
+            yield path, f"must be of type {kind}"
             return
         if "enum" in schema and value not in schema["enum"]:
             yield path, f"must be one of {', '.join(map(str, schema['enum']))}"
@@ -145,7 +150,11 @@ class SchemaChecker:
             elif "additionalProperties" in schema:
                 yield from self.check(item, schema["additionalProperties"], f"{prefix}{name}")
             elif properties:
-                yield f"{prefix}{name}", f"{UNKNOWN_FIELD}{suggestion(name, list(properties))}"
+                places = [*_places(name, self._root)]
+                advice = suggestion(name, list(properties))
+                if places and not misspelt(name, properties.keys() - value.keys()):
+                    advice = f"; move it to {' or '.join(places)}"
+                yield f"{prefix}{name}", UNKNOWN_FIELD + advice
 
     def _rules(self, value: Any, schema: Mapping[str, Any], path: str) -> Iterator[Finding]:
         for rule in schema.get("x-kubernetes-validations", ()):
@@ -154,6 +163,16 @@ class SchemaChecker:
             outcome = self._environment.compile(rule["rule"], output="bool").run({"self": from_json(value)})
             if outcome.value is not True:
                 yield path + rule.get("fieldPath", ""), rule.get("message", rule["rule"])
+
+
+def _places(field: str, schema: Mapping[str, Any], path: str = "") -> Iterator[str]:
+    """Yield the objects of a schema that have a field."""
+    if "items" in schema:
+        yield from _places(field, schema["items"], f"{path}[]")
+    for name, inner in schema.get("properties", {}).items():
+        if name == field:
+            yield path or "the top level"
+        yield from _places(field, inner, f"{path}.{name}".lstrip("."))
 
 
 class _WithoutRules(SchemaChecker):

@@ -59,14 +59,28 @@ class Document:
         lines, parsed = self.origin
         return lines.of(parsed, ".".join(filter(None, (self.path, path.lstrip("$.")))))
 
-    def describe(self, path: str, problem: str) -> str:
-        """A message with file, line, object and field."""
+    def spelling(self, path: str) -> str:
+        """Return the scalar at a JSON path as the file has it. Empty if it is not known."""
+        if self.origin is None:
+            return ""
+        return self.origin[0].spelling(self.origin[1], f"{self.path}.{path}".lstrip("."))
+
+    @property
+    def is_dumped(self) -> bool:
+        """Whether the object comes from a cluster, which has given it a UID."""
+        return isinstance(metadata := self.raw.get("metadata"), dict) and bool(metadata.get("uid"))
+
+    @property
+    def title(self) -> str:
+        """Kind, namespace and name."""
         metadata = self.raw.get("metadata")
         parts = [metadata.get("namespace"), metadata.get("name")] if isinstance(metadata, dict) else []
         name = "/".join(part for part in parts if part and isinstance(part, str))
-        return ": ".join(
-            filter(None, (self.locate(path), f"{self.raw['kind']} {name}".strip(), path, problem))
-        )
+        return f"{self.raw['kind']} {name}".strip()
+
+    def describe(self, path: str, problem: str) -> str:
+        """A message with file, line, object and field."""
+        return ": ".join(filter(None, (self.locate(path), self.title, path, problem)))
 
 
 def read(files: Iterable[str], recursive: bool = False) -> list[Document]:

@@ -1,12 +1,13 @@
 """Finds SharingAffinityDrivers that are not named after a driver, and so have no effect.
 
-This is only a warning, because the input may lack the objects of that driver.
+This is only a warning, because the input may lack the objects of that driver. A DeviceClass that names the
+driver shows that only its ResourceSlices are missing.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Any, Final, TypeVar
 
 from sharing_affinity.api import names
@@ -39,11 +40,26 @@ def misnamed(documents: Collection[Document]) -> Iterator[str]:
                 yield document.describe("metadata.name", f"no {source} has a driver of this name{hint}")
 
 
+def without_driver(manifests: Iterable[Document], documents: Collection[Document]) -> Iterator[Document]:
+    """Yield the `misnamed` ones among the manifests whose name is in no DeviceClass either."""
+    slices = [one.raw for one in documents if one.raw["kind"] == "ResourceSlice"]
+    classes = [one.raw for one in documents if one.raw["kind"] == "DeviceClass"]
+    known = {*_texts(slices, "spec.driver"), *selected(classes)}
+    for document in (one for one in manifests if slices and one.raw["kind"] == names.DRIVER_KIND):
+        if known.isdisjoint(_texts(document.raw, "metadata.name")):
+            yield document
+
+
+def selected(classes: Any) -> Iterator[str]:
+    """Yield the drivers that the selectors of DeviceClasses name."""
+    for expression in _texts(classes, "spec.selectors.cel.expression"):
+        yield from _SELECTED.findall(expression)
+
+
 def _requested(documents: Collection[Document]) -> Iterator[str]:
     for raw in (one.raw for one in documents if one.raw["kind"] in CONFIGS):
         yield from _texts(raw, f"{CONFIGS[raw['kind']]}.opaque.driver")
-        for expression in _texts(raw, "spec.selectors.cel.expression"):
-            yield from _SELECTED.findall(expression)
+        yield from selected(raw)
 
 
 def _texts(value: Any, path: str) -> Iterator[str]:

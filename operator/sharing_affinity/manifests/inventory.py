@@ -8,14 +8,16 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
 
-from sharing_affinity.api import BadObject, names
+from sharing_affinity.api import BadObject, KubernetesVersion, names
 from sharing_affinity.api.reader import Reader, format_time, parse_time
-from sharing_affinity.manifests import applying, kinds, naming, node_conditions
+from sharing_affinity.manifests import applying, kinds, naming, node_conditions, quoting, validation
 from sharing_affinity.manifests.documents import JSON, NAMESPACED, Document, InputError, check_version
+from sharing_affinity.manifests.fields import UNKNOWN_FIELD
 from sharing_affinity.manifests.notes import Notes
 
 Identity = tuple[str, str, str]
 """Kind, namespace and name."""
+REFUSED: Final = "(the API server refuses the object)"
 EPOCH: Final = 1_767_225_600
 """The time of a simulation."""
 
@@ -26,6 +28,8 @@ class Inventory:
     ``stored`` are the objects of a cluster. With them, documents are applied as by ``kubectl apply``. Without
     them, a later document replaces an earlier one. ``namespace`` is for objects that name none.
     ``unlisted`` are the kinds that ``stored`` lacks, because the caller may not list them.
+    With the ``version`` of the API server, each manifest that it would refuse gets a warning. Such a manifest
+    is left out if it has a misplaced field or a wrong reference, because the result would mislead.
     """
 
     def __init__(
@@ -34,6 +38,7 @@ class Inventory:
         namespace: str = "default",
         stored: Iterable[JSON] | None = None,
         unlisted: Collection[str] = (),
+        version: KubernetesVersion | None = None,
     ) -> None:
         self.objects: dict[Identity, Document] = {}
         self.changed: dict[Identity, JSON | None] = {}
@@ -42,10 +47,16 @@ class Inventory:
         self.new_pods: set[Identity] = set()
         """The pods of the files that have not passed admission yet."""
         self.problems: list[str] = []
+        self.refused: list[Document] = []
+        """The manifests that are left out, as they would be after they were applied."""
+        self.misplaced: list[str] = []
+        """The misplaced and misspelt fields of manifests. They often cause the ``problems``."""
+        self.manifests: list[Document] = []
+        """The objects that are no part of a dump or a cluster."""
         self.notes = Notes()
         self.is_cluster = stored is not None
         self.unlisted = unlisted
-        self._namespace = namespace
+        self._namespace, self._version = namespace, version
         documents, stored = list(documents), list(stored or ())
         # Only a status has last settings, and applying a file does not change a status.
         found = stored if self.is_cluster else (document.raw for document in documents)
@@ -59,6 +70,8 @@ class Inventory:
             with self.checking(document):
                 check_version(document)
                 self._add(self._in_namespace(document))
+        for document in (one for one in documents if one.raw["kind"] not in kinds.VERSIONS):
+            self._is_refused(document, None)  # such as a CronJob, which is not played
 
     def of_kind(self, kind: str) -> Iterator[Document]:
         return (document for identity, document in self.objects.items() if identity[0] == kind)
@@ -78,9 +91,13 @@ class Inventory:
         try:
             yield
         except BadObject as error:
-            self.problems.append(document.describe(error.path, error.problem))
+            self.reject(document, error.path, error.problem)
         except InputError as error:
             self.problems += error.lines
+
+    def reject(self, document: Document, path: str, problem: str) -> None:
+        """Note that an object cannot be read."""
+        self.problems.append(document.describe(path, quoting.advised(document, path, problem)))
 
     def _in_namespace(self, document: Document) -> Document:
         raw = document.raw
@@ -108,10 +125,14 @@ class Inventory:
         stored = before.raw if before and identity not in self.changed else self.changed.get(identity)
         if stored and is_manifest and (self.is_cluster or is_workload):
             raw = applying.applied(stored, raw)
+            if self._is_refused(document, raw):
+                return
             if field := applying.refused_field(stored, raw):
                 problem = "cannot be changed, so the object stays as it is; delete it, or use another name"
-                self.notes.add(document, field, problem)
+                self.notes.add(document, field, problem, fails=True)
                 return
+        elif self._is_refused(document, None):
+            return
         else:
             # Admission sets the priority, so each pod of a dump has one.
             if identity[0] == "Pod" and (is_manifest or "priority" not in (raw.get("spec") or {})):
@@ -125,6 +146,26 @@ class Inventory:
         if is_manifest and (self.is_cluster or is_workload):
             self.changed[identity] = stored
         self.objects[identity] = document if raw is document.raw else replace(document, raw=raw)
+        if is_manifest:
+            self.manifests.append(document)
+
+    def _is_refused(self, document: Document, applied: JSON | None) -> bool:
+        """Note what the API server says about an object. Returns whether it is left out."""
+        if self._version is None:
+            return False
+        verdict = validation.judge(document, self._version, applied)
+        for problem in verdict.doubts:
+            self.notes.add(document, problem.path, problem.text)
+        for problem in verdict.refusals:
+            self.notes.add(document, problem.path, f"{problem.text} {REFUSED}", fails=True)
+            if problem.text.startswith(f"{UNKNOWN_FIELD};"):
+                self.misplaced.append(document.describe(problem.path, problem.text))
+        # An object of a dump exists, and may hold devices.
+        exists = document.is_dumped and not self.is_cluster
+        if exists or not any(problem.misleads for problem in verdict.refusals):
+            return False
+        self.refused.append(replace(document, raw=applied or document.raw))
+        return True
 
 
 def identity_of(raw: JSON) -> Identity:

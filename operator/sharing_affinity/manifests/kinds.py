@@ -5,7 +5,7 @@ A kind is read, or has no bearing on placement, or gets a warning. So a misspelt
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from difflib import SequenceMatcher
 from functools import lru_cache
@@ -13,8 +13,9 @@ from typing import Final
 
 from sharing_affinity.api import KubernetesVersion, names, parse_kubernetes_version
 from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.spelling import misspelt
 from sharing_affinity.command_errors import suggestion
-from sharing_affinity.manifests.documents import Document, warn
+from sharing_affinity.manifests.documents import JSON, Document, warn
 from sharing_affinity.manifests.notes import Notes
 
 _READ: Final = {
@@ -75,13 +76,23 @@ def select(documents: Iterable[Document], notes: Notes, *, placing: bool = False
             path, hint = _mistake(kind, version)
             if hint or placing:
                 unknown = f"unknown kind {kind}" + (f" of {version}" if version else "")
-                notes.add(document, path, f"{unknown} is left out{hint or ', with any pods that it makes'}")
+                problem = f"{unknown} is left out{hint or ', with any pods that it makes'}"
+                # A kind that only resembles a known one may be of a newer Kubernetes.
+                is_wrong = bool(hint and misspelt(kind, VERSIONS)) and not document.is_dumped
+                notes.add(document, path, problem, fails=is_wrong)
 
 
-def of_interest(documents: Sequence[Document], any_version: Collection[str] = ()) -> list[Document]:
-    """As `select`, for a command that places no pods. Prints the warnings."""
+def of_interest(
+    documents: Sequence[Document],
+    any_version: Collection[str] = (),
+    also: Callable[[JSON], bool] = lambda _: False,
+) -> list[Document]:
+    """As `select`, for a command that places no pods. Prints the warnings.
+
+    The command checks the apiVersion of the kinds in ``any_version`` itself, and of what it ``also`` takes.
+    """
     notes = Notes()
-    found = [d for d in documents if d.raw["kind"] in any_version or any(select([d], notes))]
+    found = [d for d in documents if d.raw["kind"] in any_version or also(d.raw) or any(select([d], notes))]
     warn(notes.lines())
     return found
 

@@ -20,8 +20,9 @@ from sharing_affinity.manifests import parsing, yaml_values
 from sharing_affinity.manifests.sources import Source
 from sharing_affinity.manifests.yaml_values import Parsed
 
-_Fields = dict[str, tuple[int, "_Fields"]]
-"""For each key or ``[index]``: the lines since the start of the object, and the fields below."""
+_Fields = dict[str, tuple[int, "_Fields", str]]
+"""For each key or ``[index]``: the lines since the start of the object, the fields below, and the text of a
+scalar."""
 
 
 class Lines:
@@ -42,12 +43,19 @@ class Lines:
 
     def of(self, document: Parsed, path: str) -> str:
         """``file:line`` of a JSON path in a document, or of the nearest parent that exists."""
+        return f"{self.file}:{self._find(document, path)[0]}"
+
+    def spelling(self, document: Parsed, path: str) -> str:
+        """Return the scalar at a JSON path as it is written. Empty if there is none."""
+        return self._find(document, path)[1]
+
+    def _find(self, document: Parsed, path: str) -> tuple[int, str]:
         offset = document.offset
         if item := re.match(r"items\[(\d+)\]\.?", path):
             if offset not in self._items:
                 self._items[offset] = document.items or parsing.json_items(self._text, offset)
             offset, path = self._items[offset][int(item[1])], path[item.end() :]
-        line, below = self._line(offset), 0
+        line, below, text = self._line(offset), 0, ""
         fields = self._fields_at(offset) if path else {}
         while path and fields:
             # Keys may contain dots, so try the longest key first.
@@ -55,8 +63,8 @@ class Lines:
             end = next((end for end in reversed(ends) if path[:end] in fields), None)
             if end is None:
                 break
-            (below, fields), path = fields[path[:end]], path[end:].removeprefix(".")
-        return f"{self.file}:{line + below}"
+            (below, fields, text), path = fields[path[:end]], path[end:].removeprefix(".")
+        return line + below, "" if path else text
 
     def _line(self, offset: int) -> int:
         return bisect_left(self._breaks, min(offset, len(self._text) - 1)) + 1
@@ -81,5 +89,7 @@ def _note(next_event: Callable[[], Any], start: Any, fields: _Fields) -> None:
     while not isinstance(event := next_event(), yaml.CollectionEndEvent):
         is_key = isinstance(start, yaml.MappingStartEvent)
         below: _Fields = {}
-        fields[getattr(event, "value", "") if is_key else f"[{len(fields)}]"] = event.start_mark.line, below
-        _note(next_event, next_event() if is_key else event, below)
+        key = getattr(event, "value", "") if is_key else f"[{len(fields)}]"
+        value = next_event() if is_key else event
+        fields[key] = event.start_mark.line, below, getattr(value, "value", "")
+        _note(next_event, value, below)

@@ -1,26 +1,18 @@
-"""What the API server adds to a new pod, as far as it bears on placement, and misspelt fields."""
+"""What the API server adds to a new pod, as far as it bears on placement."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from difflib import get_close_matches
-from functools import lru_cache
 from typing import Final
 
 from sharing_affinity.api.reader import Reader
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.extended_resources import Conversion
 from sharing_affinity.manifests.inventory import Inventory, identity_of
-from sharing_affinity.manifests.notes import Notes
 from sharing_affinity.manifests.resource_tolerations import ResourceTolerations
-from sharing_affinity.manifests.runtime_classes import RuntimeClasses
+from sharing_affinity.manifests.runtime_classes import RuntimeClasses, Verdict, refusal
 
 _SYSTEM_PRIORITIES: Final = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
-_FIELDS: Final = (
-    "affinity", "containers", "initContainers", "nodeName", "nodeSelector", "priorityClassName",
-    "resourceClaims", "resources", "runtimeClassName", "schedulerName", "schedulingGates", "schedulingGroup",
-    "tolerations", "topologySpreadConstraints", "volumes",
-)  # fmt: skip
+_PRIORITY: Final = "priorityClassName"
 
 
 class PodDefaults:
@@ -28,7 +20,8 @@ class PodDefaults:
 
     def __init__(self, inventory: Inventory) -> None:
         self._notes, self._new_pods = inventory.notes, inventory.new_pods
-        self.runtime_classes = RuntimeClasses(inventory)
+        self._knows_all = inventory.is_cluster and "PriorityClass" not in inventory.unlisted
+        self._runtime_classes = RuntimeClasses(inventory)
         self.conversion = Conversion(inventory)
         self._tolerations = ResourceTolerations(inventory)
         self._classes: dict[str, JSON] = {name: {"priority": n} for name, n in _SYSTEM_PRIORITIES.items()}
@@ -46,26 +39,32 @@ class PodDefaults:
 
     def spec(self, document: Document, spec: Reader) -> JSON:
         """The completed spec of a pod, or of a template in the document. Raises `BadObject`."""
-        note_misspelt(self._notes, document, spec, _FIELDS)
         self.conversion.check(spec)
         if identity_of(document.raw) in self._new_pods or document.raw["kind"] != "Pod":
             self._tolerations.note(document, spec)
         added: JSON = {}
         if not spec.has("priority"):
-            name = spec.text("priorityClassName")
-            if name not in self._classes:
+            name = spec.text(_PRIORITY)
+            if name not in self._classes and not self._knows_all:
                 problem = f"PriorityClass {name} is not known, so the priority is 0"
-                self._notes.add(document, spec.at("priorityClassName"), problem)
+                self._notes.add(document, spec.at(_PRIORITY), problem)
             added |= self._classes.get(name, {})
         if spec.flag("hostNetwork"):
             for field in ("containers", "initContainers"):
                 added[field] = list(spec.many(field, _with_host_ports))
         return {**spec.data, **added}
 
+    def judge(self, spec: Reader) -> Verdict:
+        """Find out whether admission lets a pod with this spec be created. Raises `BadObject`."""
+        verdict, name = self._runtime_classes.judge(spec), spec.text(_PRIORITY)
+        if self._knows_all and name not in self._classes:
+            return refusal(spec.at(_PRIORITY), f"PriorityClass {name} does not exist", "create the class")
+        return verdict
+
     def admitted(self, metadata: JSON, spec: JSON) -> JSON:
         """A completed spec, with what admission does only to pods. Raises `BadObject`."""
         return self.conversion.applied(
-            metadata, self.runtime_classes.applied(self._tolerations.applied(spec))
+            metadata, self._runtime_classes.applied(self._tolerations.applied(spec))
         )
 
 
@@ -75,15 +74,3 @@ def _with_host_ports(container: Reader) -> JSON:
         for port in container.each("ports")
     ]
     return {**container.data, "ports": ports}
-
-
-def note_misspelt(notes: Notes, document: Document, part: Reader, known: tuple[str, ...]) -> None:
-    """Warn of fields that are nearly among the ``known`` ones. Others may be of a newer Kubernetes."""
-    for field, meant in _misspelt(tuple(part.data), known):
-        notes.add(document, part.at(field), f'unknown field; did you mean "{meant}"?')
-
-
-@lru_cache(maxsize=256)
-def _misspelt(fields: Sequence[str], known: tuple[str, ...]) -> list[tuple[str, str]]:
-    others = (field for field in fields if field not in known)
-    return [(field, meant) for field in others for meant in get_close_matches(field, known, 1, 0.85)]

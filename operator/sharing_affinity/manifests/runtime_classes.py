@@ -52,17 +52,17 @@ class RuntimeClasses:
         found = self._classes.get(name)
         if name and found is None:
             if self._complete:
-                return _refusal(spec.at(_NAME), f"{KIND} {name} does not exist", "create the class")
+                return refusal(spec.at(_NAME), f"{KIND} {name} does not exist", "create the class")
             missing = "overhead, node selector and tolerations are missing; add the class to the files"
             return Verdict(spec.at(_NAME), f"{KIND} {name} is not known, so its {missing}")
         if overhead and overhead != (found.amounts if found else {}):
             problem = f"differs from that of {KIND} {name}" if name else f"is set without a {KIND}"
-            return _refusal(spec.at("overhead"), problem, "remove the field")
+            return refusal(spec.at("overhead"), problem, "remove the field")
         own = spec.text_map("nodeSelector")
         for key, value in found.selector.items() if found else ():
             if own.get(key, value) != value:
                 problem = f"conflicts with {key}={value} of {KIND} {name}"
-                return _refusal(spec.obj("nodeSelector").at(key), problem, "remove the key")
+                return refusal(spec.obj("nodeSelector").at(key), problem, "remove the key")
         read_tolerations(spec)
         return Verdict()
 
@@ -80,7 +80,8 @@ class RuntimeClasses:
         return spec | {field: value for field, value in added.items() if value}
 
 
-def _refusal(path: str, problem: str, remedy: str) -> Verdict:
+def refusal(path: str, problem: str, remedy: str) -> Verdict:
+    """Return the answer to a pod that admission refuses."""
     return Verdict(path, f"{problem}, so the API server refuses the pod; {remedy}", refused=True)
 
 

@@ -344,11 +344,12 @@ def test_a_runtime_class_of_the_cluster(stage):
         workload("Job", "conflict", "blue", {**use, "nodeSelector": {"sandbox": "no"}}),
         workload("Job", "overhead", "blue", {**use, "overhead": {"cpu": "1m"}}),
         workload("Job", "unknown", "blue", {"runtimeClassName": "unknown"}),
+        workload("Job", "priority", "blue", {"priorityClassName": "unknown"}),
     )
 
     assert pods == {("web", True): 2, ("web", False): 1, ("agent", False): 1}
     assert {pod["spec"].get("nodeName") for pod in stage.pods()} == {chosen, None}
-    assert warnings.count("the API server refuses the pod") == 3
+    assert warnings.count("the API server refuses the pod") == 4
     for role, listed in (("view", False), ("admin", True)):
         caller = stage.limited(role)
         _, warnings = stage.predict(workload("Job", "job", "blue", use), caller=caller)

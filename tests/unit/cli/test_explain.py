@@ -53,7 +53,12 @@ def pods(**spec: Any) -> Callable[[list[Json]], list[Json]]:
         (without("ResourceClaimTemplate"), "NOT_GENERATED", "pod owner", "ResourceClaimTemplate subnet-x"),
         (pods(schedulerName="other"), "OTHER_SCHEDULER", "cluster administrator", "scheduler other"),
         (pods(schedulingGates=[{"name": "example.com/gate"}]), "GATED", "pod owner", "example.com/gate"),
-        (pods(resourceClaims=[]), "WITHOUT_CLAIMS", "pod owner", "no resource claims"),
+        (
+            pods(resourceClaims=[], containers=[{"name": "main", "image": "app"}]),
+            "WITHOUT_CLAIMS",
+            "pod owner",
+            "no resource claims",
+        ),
     ],
 )
 def test_every_pending_pod_gets_an_answer(

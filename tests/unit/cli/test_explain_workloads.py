@@ -5,6 +5,7 @@ from harness import objects as o
 from harness.apps import template, workload
 
 from sharing_affinity.inspection import grouped_answers
+from sharing_affinity.manifests.kinds import VERSIONS
 
 RUNS = {"nodeName": "n0", "status": {"phase": "Running"}}
 
@@ -22,7 +23,13 @@ def cluster(cli, *raws, name="objects.yaml"):
 
 
 def owned(raw, kind, name, **labels):
-    owner = {"kind": kind, "name": name, "uid": name, "controller": True}
+    owner = {
+        "apiVersion": VERSIONS.get(kind, "example.com/v1"),
+        "kind": kind,
+        "name": name,
+        "uid": name,
+        "controller": True,
+    }
     return {**raw, "metadata": {**raw["metadata"], "ownerReferences": [owner], "labels": labels}}
 
 

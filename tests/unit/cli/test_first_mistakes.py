@@ -57,7 +57,7 @@ def own_slice(extractor):
 
 def test_right_files_get_no_warning(ask):
     answers = ask(radio.driver())
-    assert answers.lint == (0, "", "2 object(s) checked, no problem(s) found\n")
+    assert answers.lint == (0, "", "5 object(s) checked, no problem(s) found\n")
     assert (answers.simulate.err, answers.explain.err, answers.explain.code) == ("", "", 0)
     assert answers.simulate.out.count("roof/sdr0") == 3
 
@@ -184,9 +184,7 @@ def test_the_name_of_the_key_tells_whose_typo_it_is(ask):
 
 
 def test_a_number_as_default_needs_quotes(ask):
-    assert (
-        "must be of type string; put it in quotes" in ask(radio.driver(radio.extractor(default=1))).lint.out
-    )
+    assert 'must be of type string; write "1"' in ask(radio.driver(radio.extractor(default=1))).lint.out
 
 
 def test_the_extractor_of_the_driver_itself_is_not_blamed_first(ask):

@@ -183,7 +183,7 @@ def test_an_invalid_label_gets_a_clear_error(cli, command, wrong, problem):
 
 def test_lint_passes_a_label_key_and_knows_that_the_native_field_has_none(cli):
     file = cli.file(o.affinity_driver([NEEDED]), o.device_class(), o.claim("claim", "A"))
-    assert cli.run("lint", "-f", file)[::2] == (0, "1 object(s) checked, no problem(s) found\n")
+    assert cli.run("lint", "-f", file)[::2] == (0, "3 object(s) checked, no problem(s) found\n")
     code, out, _ = cli.run("lint", "--target=native", "-f", file)
     assert (code, out.count("[native]")) == (1, 1)
     assert "reads no pod labels" in " ".join(out.split())

@@ -307,7 +307,7 @@ def test_a_mistake_in_json_objects_has_its_line(cli: Cli) -> None:
     node = '{"kind": "Node", "metadata": {"name": "a"}}'
     file.write_text(f'\n{node} {node}\n{{"kind": "Node",\n "metadata":\n {{"name": "b", "uid": 1}}}}\n')
     assert cli.run("simulate", "-f", str(file)) == (
-        2, "", f"{file}:5: Node b: metadata.uid: is a number, not a string\n",
+        2, "", f'{file}:5: Node b: metadata.uid: is a number, not a string; write "1"\n',
     )  # fmt: skip
 
 

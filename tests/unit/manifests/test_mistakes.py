@@ -21,6 +21,11 @@ def thing(version, kind, **fields):
     return {"apiVersion": version, "kind": kind, "metadata": {"name": "x"}, **fields}
 
 
+JOB = workload("Job", "x", "t")["spec"]
+CRON_JOB = thing("batch/v1", "CronJob", spec={"schedule": "@daily", "jobTemplate": {"spec": JOB}})
+REPLICAS = {"template": workload("ReplicaSet", "x", "t")["spec"]["template"]}
+
+
 def said(cli, *raws, command=("simulate", "-f")):
     """The exit code, and each message with the text of the line that it names instead of its number."""
     file = cli.file(*raws, *BASE)
@@ -48,11 +53,15 @@ def said(cli, *raws, command=("simulate", "-f")):
         (thing("batch.volcano.sh/v1alpha1", "Job"), "kind: Job", "is left out, with any pods that it makes"),
         (thing("ray.io/v1", "RayCluster"), "kind: RayCluster", "is left out, with any pods that it makes"),
         (
-            thing("batch/v1", "CronJob"),
+            CRON_JOB,
             "apiVersion: batch/v1",
             "CronJob x: left out; to place its pods, add a Job",
         ),
-        (thing("v1", "ReplicationController"), "apiVersion: v1", "left out; to place its pods"),
+        (
+            thing("v1", "ReplicationController", spec=REPLICAS),
+            "apiVersion: v1",
+            "left out; to place its pods",
+        ),
         (thing("v1", "LimitRange"), "apiVersion: v1", "do not get its default requests"),
         (
             thing("resource.k8s.io/v1beta2", "DeviceClass"),
@@ -102,13 +111,13 @@ def test_ordinary_kinds_are_silent_and_equal_warnings_share_a_line(cli):
         thing("node.k8s.io/v1", "RuntimeClass"),
         thing("a/v1", "ClusterRole"),
     ]
-    code, [(_, message)] = said(cli, *ordinary, *[thing("batch/v1", "CronJob")] * 50)
+    code, [(_, message)] = said(cli, *ordinary, *[CRON_JOB] * 50)
     assert (code, message[-13:]) == (0, "(and 49 more)")
 
 
 def test_lint_names_misspelt_kinds_only(cli):
     raws = [thing("sharingaffinity.dev/v1alpha1", "SharingAfinityDriver"), thing("ray.io/v1", "RayCluster")]
-    _, [(_, message)] = said(cli, *raws, thing("batch/v1", "CronJob"), command=("lint", "-f"))
+    _, [(_, message)] = said(cli, *raws, CRON_JOB, command=("lint", "-f"))
     assert message.endswith('did you mean "SharingAffinityDriver"?')
 
 
@@ -148,14 +157,15 @@ OLD_REQUEST = {"devices": {"requests": [{"name": "dev", "deviceClassName": "nic"
     ],
 )
 def test_invalid_claims_and_templates_are_refused(cli, command, raw, line, message):
-    code, [(at, text)] = said(cli, raw, command=command)
+    code, [(at, text), *causes] = said(cli, raw, command=command)
     assert (code, at) == (2, line)
     assert message in text
+    assert all("unknown field; move it to" in cause for _, cause in causes)
 
 
 def test_a_name_that_yaml_takes_for_a_boolean(cli):
     assert said(cli, {"kind": "Node", "metadata": {"name": False}}) == (
-        2, [("name: false", "Node: metadata.name: is a boolean, not a string")],
+        2, [("name: false", 'Node: metadata.name: is a boolean, not a string; write "false"')],
     )  # fmt: skip
 
 

@@ -139,7 +139,10 @@ def test_the_priority_class_decides_who_gets_the_last_device(pods):
 
 
 def test_replicas_on_the_host_network_need_their_ports(pods):
-    spec = {"hostNetwork": True, "containers": [{"name": "c", "ports": [{"containerPort": 80}]}]}
+    spec = {
+        "hostNetwork": True,
+        "containers": [{"name": "c", "image": "i", "ports": [{"containerPort": 80}]}],
+    }
     assert pods(*BASE, workload("StatefulSet", "w", "a", spec, replicas=2)) == {"w-0": "node-a", "w-1": None}
 
 

@@ -28,6 +28,7 @@ from sharing_affinity.manifests.documents import Document, version_problem
 from sharing_affinity.manifests.driver_bounds import without_effect
 from sharing_affinity.manifests.kinds import kubernetes_version
 from sharing_affinity.manifests.native_pools import assumed_fence
+from sharing_affinity.manifests.quoting import advised
 
 KINDS = (names.SLICE_KIND, names.DRIVER_KIND, names.NODE_GROUP_KIND, "ResourceSlice")
 """At least one object has to be of these kinds."""
@@ -129,7 +130,7 @@ def finding(document: Document, path: str, rule: str, message: str) -> LintFindi
         name=str(name or "(no name)"),
         path=path,
         rule=rule,
-        message=message,
+        message=advised(document, path, message),
     )
 
 

@@ -58,10 +58,10 @@ def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersio
 
 def _admitted(workload: Workload, plan: Plan) -> Plan:
     """The plan, or what is left of it if the API server refuses the new pods."""
-    verdict = workload.surroundings.defaults.runtime_classes.judge(workload.template.obj("spec"))
+    verdict = workload.surroundings.defaults.judge(workload.template.obj("spec"))
     if not plan.count or not verdict.problem:
         return plan
-    workload.note(verdict.path, verdict.problem)
+    workload.note(verdict.path, verdict.problem, fails=verdict.refused)
     if not verdict.refused:
         return plan
     # A rollout still deletes the old pods that it can spare.

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.spelling import misspelt
 from sharing_affinity.manifests.documents import Document
 from sharing_affinity.manifests.inventory import Identity, Inventory
-from sharing_affinity.manifests.new_pods import note_misspelt
 
 KIND: Final = "HorizontalPodAutoscaler"
 SCALABLE: Final = ("Deployment", "ReplicaSet", "StatefulSet")
@@ -48,7 +48,9 @@ def by_target(inventory: Inventory) -> dict[Identity, list[Autoscaler]]:
     for document in inventory.of_kind(KIND):
         with inventory.checking(document):
             root = Reader.document_of(document.raw, KIND)
-            note_misspelt(inventory.notes, document, root.obj("spec"), _FIELDS)
+            for field in (field for field in root.obj("spec").data if field not in _FIELDS):
+                if meant := misspelt(field, _FIELDS):
+                    inventory.notes.add(document, f"spec.{field}", f'unknown field; did you mean "{meant}"?')
             autoscaler, reference = _read(document, root), root.obj("spec").obj("scaleTargetRef")
             kind, name = reference.text("kind", None), reference.text("name", None)
             target = kind, document.raw["metadata"]["namespace"], name

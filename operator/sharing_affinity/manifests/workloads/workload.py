@@ -12,18 +12,14 @@ from typing import Any, NamedTuple
 from sharing_affinity.api import BadObject, KubernetesVersion, Node, Pod, parse_node, parse_pod
 from sharing_affinity.api.controllers import Controller, claim_sources, parse_controller
 from sharing_affinity.api.reader import Reader, format_time
+from sharing_affinity.api.replicas import read_containers
 from sharing_affinity.api.selectors import read_label_selector
 from sharing_affinity.api.stateful_sets import StatefulUpdate
 from sharing_affinity.manifests import kinds, naming
 from sharing_affinity.manifests.documents import JSON, Document
 from sharing_affinity.manifests.inventory import Identity, Inventory, identity_of
-from sharing_affinity.manifests.new_pods import PodDefaults, note_misspelt
+from sharing_affinity.manifests.new_pods import PodDefaults
 from sharing_affinity.manifests.workloads.autoscalers import TARGET, Autoscaler
-
-_FIELDS = (
-    "completionMode", "completions", "ordinals", "parallelism", "replicas", "selector", "strategy", "suspend",
-    "template", "updateStrategy", "volumeClaimTemplates",
-)  # fmt: skip
 
 
 @dataclass(slots=True)
@@ -136,7 +132,6 @@ class Workload:
         self.is_applied = identity in inventory.changed
         """Whether this is a manifest, and no part of a dump."""
         self.stored = inventory.changed.get(identity)
-        note_misspelt(inventory.notes, document, self.spec, _FIELDS)
         self.template = self.spec.obj("template")
         if not self.template.has("spec"):
             raise self.template.fail("spec", "is missing")
@@ -145,20 +140,18 @@ class Workload:
         self.sample = self.view(self.pod_spec)
         self.revision = naming.letters(json.dumps(self.template.data, sort_keys=True), 10)
         self._selector = read_label_selector(self.spec.obj("selector"))
-        if self.kind != "Job" and not self._selects(self.labels):
-            problem = "must select the labels of the template, or the API server refuses the object"
-            inventory.notes.add(document, "spec.selector", problem)
 
-    def note(self, path: str, problem: str) -> None:
+    def note(self, path: str, problem: str, *, fails: bool = False) -> None:
         """Warn of a field of the workload. If that is not in the files, its autoscaler gets the warning."""
         notes = self.surroundings.inventory.notes
-        notes.add(self.document, path, problem)
+        notes.add(self.document, path, problem, fails=fails)
         for autoscaler in () if self.document.origin else self.autoscalers:
-            notes.add(autoscaler.document, TARGET, f"{self.kind} {self.name}: {path}: {problem}")
+            notes.add(autoscaler.document, TARGET, f"{self.kind} {self.name}: {path}: {problem}", fails=fails)
 
     def view(self, spec: JSON) -> Pod:
         """A pod with this spec. A problem is one of the template."""
         try:
+            read_containers(Reader(spec, "spec", self.root.document))  # read only in pods with a controller
             return parse_pod({"metadata": {"name": self.name, "labels": self.labels}, "spec": spec})
         except BadObject as error:
             raise self.template.fail(error.path, error.problem) from None

@@ -1,0 +1,20 @@
+"""The findings of `lint` in Kubernetes' own kinds: pods, workloads, claims, templates and DeviceClasses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from sharing_affinity.api import KubernetesVersion
+from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
+from sharing_affinity.checks.lint.slices import LintFinding, finding
+from sharing_affinity.manifests import validation
+from sharing_affinity.manifests.documents import Document
+from sharing_affinity.manifests.kinds import kubernetes_version
+
+
+def refusals(documents: Sequence[Document], version: KubernetesVersion | None) -> Iterator[LintFinding]:
+    """Find what the API server would refuse."""
+    version = version or kubernetes_version(documents, DEFAULT_VERSION)
+    for document in documents:
+        for problem in validation.judge(document, version).refusals:
+            yield finding(document, problem.path, "schema", problem.text)
