@@ -51,32 +51,11 @@ spec:
           ports:
             - name: metrics
               containerPort: 8080
-          # The kubelet probes only after this hook, so a normal start leaves no Unhealthy Events. The hook never
-          # fails: after a minute, the probes judge.
-          lifecycle:
-            postStart:
-              exec:
-                command:
-                  - python3
-                  - -ISc
-                  - |
-                    import socket, time
-                    end = time.monotonic() + 60
-                    while time.monotonic() < end:
-                        try:
-                            with socket.create_connection(("127.0.0.1", 8080), 5) as probe:
-                                probe.sendall(b"GET /readyz HTTP/1.0\r\n\r\n")
-                                if probe.makefile("rb").read().split()[1:2] == [b"200"]:
-                                    break
-                        except OSError:
-                            pass
-                        time.sleep(0.2)
           # Ready, and so in the old pod's place, once the kubelet has accepted it.
           startupProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 60
+            failureThreshold: 90
           # Through the sockets the kubelet uses: a driver that lost them is dead to the node, however alive it looks.
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}

@@ -42,31 +42,10 @@ spec:
           ports:
             - name: http
               containerPort: 8080
-          # The kubelet probes only after this hook, so a normal start leaves no Unhealthy Events. The hook never
-          # fails: after a minute, the probes judge.
-          lifecycle:
-            postStart:
-              exec:
-                command:
-                  - python3
-                  - -ISc
-                  - |
-                    import socket, time
-                    end = time.monotonic() + 60
-                    while time.monotonic() < end:
-                        try:
-                            with socket.create_connection(("127.0.0.1", 8080), 5) as probe:
-                                probe.sendall(b"GET /readyz HTTP/1.0\r\n\r\n")
-                                if probe.makefile("rb").read().split()[1:2] == [b"200"]:
-                                    break
-                        except OSError:
-                            pass
-                        time.sleep(0.2)
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 30
+            failureThreshold: 60
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10

@@ -1,7 +1,6 @@
 """The operator's and the driver's images start on a real node."""
 
 import functools
-from datetime import datetime, timedelta
 from typing import Any
 
 import pytest
@@ -45,7 +44,6 @@ def test_operator_and_webhook_run_under_a_uid_without_a_name(two_nodes: Cluster)
     try:
         ready = two_nodes.kubectl("rollout", "status", "deployments", "-n", NAMESPACE, timeout=120)
         assert ready.count("successfully rolled out") == len(deployments)
-        assert _early_probe_warnings(two_nodes, NAMESPACE) == []
     finally:
         two_nodes.kubectl("delete", "validatingwebhookconfiguration", "sharing-affinity")
         two_nodes.kubectl("delete", "deployments", "--all", "--cascade=foreground", "-n", NAMESPACE)
@@ -65,33 +63,9 @@ def test_driver_runs_as_the_daemonset_of_the_manifests(two_nodes: Cluster) -> No
         two_nodes.kubectl("rollout", "restart", *daemonset)
         two_nodes.kubectl("rollout", "status", *daemonset, "--timeout=120s", timeout=130)
         assert _identities(two_nodes) == before
-        assert _early_probe_warnings(two_nodes, DRIVER_NAMESPACE) == []
     finally:
         two_nodes.kubectl("delete", "--kustomize", kustomization, "--wait", timeout=120)
         two_nodes.kubectl("delete", "resourceslices", "--all")  # the kubelet would take half a minute
-
-
-def _early_probe_warnings(cluster: Cluster, namespace: str) -> list[str]:
-    """Probes that found a running pod closed or not ready in its first minute.
-
-    The speed of the machine does not decide this. It does decide whether a start takes longer than a minute,
-    and whether an answer comes in time.
-    """
-    path = f"/api/v1/namespaces/{namespace}"
-    pods = [pod["metadata"] for pod in cluster.request("GET", f"{path}/pods")["items"]]
-    ends = {
-        pod["uid"]: datetime.fromisoformat(pod["creationTimestamp"]) + timedelta(minutes=1)
-        for pod in pods
-        if "deletionTimestamp" not in pod
-    }
-    assert ends
-    return [
-        event["message"]
-        for event in cluster.request("GET", f"{path}/events?fieldSelector=reason=Unhealthy")["items"]
-        if (end := ends.get(event["involvedObject"]["uid"]))
-        and datetime.fromisoformat(event["firstTimestamp"]) < end
-        and ("connection refused" in event["message"] or "statuscode" in event["message"])
-    ]
 
 
 def _slices(cluster: Cluster) -> list[dict[str, Any]]:

@@ -787,24 +787,6 @@ spec:
       - args: {{- include "sharing-affinity.operatorArgs" . | nindent 8 }}
         image: {{ include "sharing-affinity.image" . | quote }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
-        lifecycle:
-          postStart:
-            exec:
-              command:
-              - python3
-              - -ISc
-              - |
-                import socket, time
-                end = time.monotonic() + 60
-                while time.monotonic() < end:
-                    try:
-                        with socket.create_connection(("127.0.0.1", 8080), 5) as probe:
-                            probe.sendall(b"GET /readyz HTTP/1.0\r\n\r\n")
-                            if probe.makefile("rb").read().split()[1:2] == [b"200"]:
-                                break
-                    except OSError:
-                        pass
-                    time.sleep(0.2)
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -825,12 +807,11 @@ spec:
         resources: {{- toYaml .Values.operator.resources | nindent 10 }}
         securityContext: {{- mergeOverwrite (dict) (fromJson `{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "readOnlyRootFilesystem": true}`) (.Values.operator.securityContext | default dict) | toYaml | nindent 10 }}
         startupProbe:
-          failureThreshold: 30
+          failureThreshold: 60
           httpGet:
             path: /healthz
             port: http
           periodSeconds: 2
-          timeoutSeconds: 5
         volumeMounts:
         - mountPath: /tmp
           name: tmp

@@ -40,14 +40,6 @@ spec:
       - args: [run]
         image: localhost/sharing-affinity/operator:0.4.0
         imagePullPolicy: IfNotPresent
-        lifecycle:
-          postStart:
-            exec:
-              command: [python3, -ISc, "import socket, time\nend = time.monotonic() + 60\nwhile time.monotonic()\
-                  \ < end:\n    try:\n        with socket.create_connection((\"127.0.0.1\", 8080), 5) as probe:\n\
-                  \            probe.sendall(b\"GET /readyz HTTP/1.0\\r\\n\\r\\n\")\n            if probe.makefile(\"\
-                  rb\").read().split()[1:2] == [b\"200\"]:\n                break\n    except OSError:\n       \
-                  \ pass\n    time.sleep(0.2)\n"]
         livenessProbe:
           failureThreshold: 6
           httpGet: {path: /healthz, port: http}
@@ -69,10 +61,9 @@ spec:
             drop: [ALL]
           readOnlyRootFilesystem: true
         startupProbe:
-          failureThreshold: 30
+          failureThreshold: 60
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
-          timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
       priorityClassName: system-cluster-critical
@@ -109,14 +100,6 @@ spec:
       - args: [webhook]
         image: localhost/sharing-affinity/operator:0.4.0
         imagePullPolicy: IfNotPresent
-        lifecycle:
-          postStart:
-            exec:
-              command: [python3, -ISc, "import socket, time\nend = time.monotonic() + 60\nwhile time.monotonic()\
-                  \ < end:\n    try:\n        with socket.create_connection((\"127.0.0.1\", 8080), 5) as probe:\n\
-                  \            probe.sendall(b\"GET /readyz HTTP/1.0\\r\\n\\r\\n\")\n            if probe.makefile(\"\
-                  rb\").read().split()[1:2] == [b\"200\"]:\n                break\n    except OSError:\n       \
-                  \ pass\n    time.sleep(0.2)\n"]
         livenessProbe:
           failureThreshold: 6
           httpGet: {path: /healthz, port: http}
@@ -139,10 +122,9 @@ spec:
             drop: [ALL]
           readOnlyRootFilesystem: true
         startupProbe:
-          failureThreshold: 30
+          failureThreshold: 60
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
-          timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
       priorityClassName: system-cluster-critical
