@@ -7,9 +7,10 @@ unfinished pods
 * is on a lost node (down or deleted), and its grace period is over, or
 * has no node yet, and cannot be bound to the lost node of its allocation.
 
-Only an administrator or a failure can take a node or a device out of service, so no tenant makes an exemption
-by itself. A claim that was allocated on a node which was out of service already is not exempt. That test
-reads only fields which a tenant cannot write, so it also holds if the claim is handed to another pod.
+No tenant can take a node or a device out of service. But a tenant can cause a scale-down, in which Cluster
+Autoscaler cordons the node; that exemption ends with the node's pods. A claim that was allocated on a node
+which was out of service already is not exempt. That test reads only fields which a tenant cannot write, so it
+also holds if the claim is handed to another pod.
 
 Exemptions follow from the objects and the time. They are derived at events, and only for drivers with limits.
 """
