@@ -55,6 +55,7 @@ spec:
           startupProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
+            timeoutSeconds: 5
             failureThreshold: 90
           # Through the sockets the kubelet uses: a driver that lost them is dead to the node, however alive it looks.
           livenessProbe:

@@ -812,6 +812,7 @@ spec:
             path: /healthz
             port: http
           periodSeconds: 2
+          timeoutSeconds: 5
         volumeMounts:
         - mountPath: /tmp
           name: tmp

@@ -230,6 +230,7 @@ spec:
             path: /healthz
             port: http
           periodSeconds: 2
+          timeoutSeconds: 5
         volumeMounts:
         - mountPath: /tmp
           name: tmp

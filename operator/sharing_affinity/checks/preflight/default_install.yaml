@@ -64,6 +64,7 @@ spec:
           failureThreshold: 60
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
+          timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
       priorityClassName: system-cluster-critical
@@ -125,6 +126,7 @@ spec:
           failureThreshold: 60
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
+          timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
       priorityClassName: system-cluster-critical
