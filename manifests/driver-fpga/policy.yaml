@@ -28,9 +28,7 @@ spec:
   matchConditions:
     - name: is-the-driver
       expression: >-
-        request.userInfo.username in [
-          "system:serviceaccount:sharing-affinity-drivers-fpga:affinity-driver-fpga",
-          "system:serviceaccount:sharing-affinity-drivers:affinity-driver-fpga"]
+        request.userInfo.username.matches("^system:serviceaccount:[^:]+:affinity-driver-fpga$")
   variables:
     - name: node
       expression: >-

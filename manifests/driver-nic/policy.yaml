@@ -28,7 +28,7 @@ spec:
   matchConditions:
     - name: is-the-driver
       expression: >-
-        request.userInfo.username == "system:serviceaccount:sharing-affinity-drivers:affinity-driver-nic"
+        request.userInfo.username.matches("^system:serviceaccount:[^:]+:affinity-driver-nic$")
   variables:
     - name: node
       expression: >-

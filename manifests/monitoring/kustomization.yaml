@@ -12,6 +12,9 @@ configMapGenerator:
       - sharing-affinity.json=dashboard.json
     options:
       disableNameSuffixHash: true
+      annotations:
+        # Flux would take Grafana's variables for its own.
+        kustomize.toolkit.fluxcd.io/substitute: disabled
       labels:
         app.kubernetes.io/part-of: sharing-affinity
         grafana_dashboard: "1"

@@ -33,12 +33,17 @@ spec:
         resources: [resourceclaims]
         scope: "*"
   matchConditions:
-    - name: is-the-allocation-of-another-user
+    - name: is-an-allocation
       expression: >-
         oldObject == null
-          ? object.metadata.?labels[?'sharingaffinity.dev/probe'].hasValue() && request.dryRun
-          : request.userInfo.username != 'system:serviceaccount:sharing-affinity-system:sharing-affinity-operator' &&
-            object.?status.?allocation.hasValue() && !oldObject.?status.?allocation.hasValue()
+          ? object.metadata.?labels[?'sharingaffinity.dev/probe'].hasValue() && request.?dryRun.orValue(false)
+          : object.?status.?allocation.hasValue() && !oldObject.?status.?allocation.hasValue()
+    # record.yaml says why the operator is known by its name and this right.
+    - name: is-another-user
+      expression: >-
+        oldObject == null ||
+        !request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$') ||
+        !authorizer.group('resource.k8s.io').resource('resourceclaims').check('patch').allowed()
   variables:
     # Namespaces, comma-separated, whose claims any scheduler may allocate, to debug a device without the operator.
     - name: exemptNamespaces

@@ -19,10 +19,17 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [resourceclaims, resourceclaims/status]
         scope: "*"
+  matchConditions:
+    # The command line evaluates the policies on files. There it has no request, and no authorizer.
+    - name: is-a-request
+      expression: has(request.resource)
   variables:
+    # kustomize cannot change a namespace inside an expression. So the operator is the ServiceAccount of this name
+    # that may patch the claims of all namespaces. A tenant can take the name, but cannot grant that right.
     - name: operator
       expression: >-
-        request.userInfo.username == 'system:serviceaccount:sharing-affinity-system:sharing-affinity-operator'
+        request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$') &&
+        authorizer.group('resource.k8s.io').resource('resourceclaims').check('patch').allowed()
     - name: before
       expression: "oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}"
     - name: after

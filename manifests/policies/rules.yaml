@@ -21,7 +21,7 @@ spec:
   matchConditions:
     - name: is-the-operator
       expression: >-
-        request.userInfo.username == 'system:serviceaccount:sharing-affinity-system:sharing-affinity-operator'
+        request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$')
   variables:
     - name: driver
       expression: "object.spec.?deviceSelector.?driver.orValue('')"
@@ -76,11 +76,12 @@ spec:
         oldObject.spec.taint.key == 'sharingaffinity.dev/managed' && oldObject.spec.taint.effect == 'NoSchedule'
     - name: is-protected
       expression: "oldObject.metadata.?annotations[?'sharingaffinity.dev/unprotected'].orValue('') != 'true'"
+    # The policy above limits every account with the operator's name.
     # The garbage collector has the last name if kube-controller-manager uses no ServiceAccounts.
     - name: is-neither-operator-nor-garbage-collector
       expression: >-
+        !request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$') &&
         !(request.userInfo.username in [
-          'system:serviceaccount:sharing-affinity-system:sharing-affinity-operator',
           'system:serviceaccount:kube-system:generic-garbage-collector',
           'system:kube-controller-manager'])
   variables:

@@ -250,7 +250,7 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConditions:
-  - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
+  - expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$')
     name: is-the-operator
   matchConstraints:
     matchPolicy: Equivalent

@@ -3426,7 +3426,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"kustomize.toolkit.fluxcd.io/substitute": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

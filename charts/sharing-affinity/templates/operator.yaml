@@ -892,7 +892,7 @@ spec:
     - apiGroups:
       - coordination.k8s.io
       namespaces:
-      - {{ include "sharing-affinity.namespace" . }}
+      - '*'
       resources:
       - leases
       verbs:

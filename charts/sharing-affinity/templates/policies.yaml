@@ -241,10 +241,11 @@ spec:
   - expression: |-
       oldObject == null
 
-        ? object.metadata.?labels[?'sharingaffinity.dev/probe'].hasValue() && request.dryRun
-        : request.userInfo.username != 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator' &&
-          object.?status.?allocation.hasValue() && !oldObject.?status.?allocation.hasValue()
-    name: is-the-allocation-of-another-user
+        ? object.metadata.?labels[?'sharingaffinity.dev/probe'].hasValue() && request.?dryRun.orValue(false)
+        : object.?status.?allocation.hasValue() && !oldObject.?status.?allocation.hasValue()
+    name: is-an-allocation
+  - expression: oldObject == null || !request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$') || !authorizer.group('resource.k8s.io').resource('resourceclaims').check('patch').allowed()
+    name: is-another-user
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -484,9 +485,8 @@ spec:
   - expression: oldObject.metadata.?annotations[?'sharingaffinity.dev/unprotected'].orValue('') != 'true'
     name: is-protected
   - expression: |-
-      !(request.userInfo.username in [
+      !request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$') && !(request.userInfo.username in [
 
-        'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator',
         'system:serviceaccount:kube-system:generic-garbage-collector',
         'system:kube-controller-manager'])
     name: is-neither-operator-nor-garbage-collector
@@ -530,7 +530,7 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConditions:
-  - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
+  - expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$')
     name: is-the-operator
   matchConstraints:
     matchPolicy: Equivalent
@@ -573,6 +573,9 @@ metadata:
   {{- end }}
 spec:
   failurePolicy: Fail
+  matchConditions:
+  - expression: has(request.resource)
+    name: is-a-request
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -599,7 +602,7 @@ spec:
     message: 'annotations sharingaffinity.dev/ on claims are written by the sharing-affinity operator alone. Keep them as they are stored: use kubectl apply, or replace the claim with a manifest that has no metadata.creationTimestamp'
     reason: Forbidden
   variables:
-  - expression: request.userInfo.username == 'system:serviceaccount:{{ include "sharing-affinity.namespace" . }}:sharing-affinity-operator'
+  - expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$') && authorizer.group('resource.k8s.io').resource('resourceclaims').check('patch').allowed()
     name: operator
   - expression: 'oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}'
     name: before

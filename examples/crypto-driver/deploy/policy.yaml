@@ -26,7 +26,7 @@ spec:
   matchConditions:
     - name: is-the-driver
       expression: >-
-        request.userInfo.username == "system:serviceaccount:crypto-driver:crypto-driver"
+        request.userInfo.username.matches("^system:serviceaccount:[^:]+:crypto-driver$")
   variables:
     - name: node
       expression: >-

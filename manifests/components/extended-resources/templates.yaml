@@ -21,7 +21,7 @@ spec:
   matchConditions:
     - name: is-the-operator
       expression: >-
-        request.userInfo.username == 'system:serviceaccount:sharing-affinity-system:sharing-affinity-operator'
+        request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$')
   variables:
     - name: metadata
       expression: "dyn(request.operation == 'DELETE' ? oldObject : object).metadata"

@@ -6,3 +6,5 @@ resources:
   - rbac.yaml
   - people.yaml
   - flowschemas.yaml
+configurations:
+  - kustomizeconfig.yaml

@@ -1,0 +1,104 @@
+"""The manifests as kustomize and Flux change them."""
+
+import json
+import re
+
+import pytest
+import yaml
+from harness.adopted import contend
+from harness.health import doctor_once_fenced
+from harness.operator import ACCOUNT, APPLY, ROOT, SYSTEM, Site, account, eventually, running
+
+from e2e.api import ApiClient
+from e2e.errors import ApiError
+from e2e.product import WORKLOADS
+
+OTHER = "gpu-system"
+PAGE = (ROOT / "docs/reference/installation.md").read_text()
+
+
+def example(title):
+    (text,) = re.findall(rf'title="kustomization.yaml \({title}\)"\n(.*?)```', PAGE, re.DOTALL)
+    return yaml.safe_load(text)
+
+
+def build(cluster, folder, kustomization):
+    clone = folder / "dra-sharing-affinity"
+    if not clone.exists():
+        clone.symlink_to(ROOT)
+    (folder / "kustomization.yaml").write_text(json.dumps(kustomization))
+    return cluster.kubectl("kustomize", str(folder))
+
+
+@pytest.mark.parametrize(
+    ("folder", "components", "namespace"),
+    [
+        ("manifests/overlays/default", ["lock-eviction", "repacking", "extended-resources"], SYSTEM),
+        ("manifests/monitoring", [], SYSTEM),
+        ("manifests/driver-nic", [], "sharing-affinity-drivers"),
+        ("manifests/driver-fpga", [], "sharing-affinity-drivers-fpga"),
+        ("examples/crypto-driver/deploy", [], "serviceaccount:crypto-driver"),
+    ],
+)
+def test_another_namespace_leaves_nothing_of_the_first(
+    control_plane, tmp_path, folder, components, namespace
+):
+    kustomization = {
+        "namespace": OTHER,
+        "resources": [f"dra-sharing-affinity/{folder}"],
+        "components": [f"dra-sharing-affinity/manifests/components/{name}" for name in components],
+    }
+    assert namespace not in build(control_plane, tmp_path, kustomization)
+
+
+def test_the_operator_works_in_another_namespace(own_control_plane, tmp_path):
+    cluster = own_control_plane
+    for title in ("namespace", "autoscaling"):
+        text = build(cluster, tmp_path, example(title))
+        assert SYSTEM not in text
+        kept = [one for one in yaml.safe_load_all(text) if one["kind"] not in WORKLOADS]
+        cluster.kubectl(*APPLY, "--force-conflicts", "-f", "-", stdin=yaml.safe_dump_all(kept))
+
+    # A tenant's account has the operator's name, and all rights in its namespace.
+    everything = {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}
+    tenant = ApiClient(account(cluster, "default", ACCOUNT, everything))
+    claim = {"metadata": {"name": "forged", "annotations": {"sharingaffinity.dev/probe": ""}}, "spec": {}}
+
+    def refused():
+        try:
+            tenant.request(
+                "POST", "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims?dryRun=All", claim
+            )
+        except ApiError as error:
+            return "sharing-affinity-record-claims" in error.message
+
+    eventually("the policy to refuse the tenant", refused)
+
+    site = Site(cluster, "default")
+    with running(
+        cluster.service_account_kubeconfig(OTHER, ACCOUNT), "--namespace", OTHER, "--fence-settle=0"
+    ):
+        contend(site)
+        assert site.allocation("waiter") is None
+        assert {"leader", "policies", "object"} <= doctor_once_fenced(cluster.kubeconfig)["ok"].keys()
+
+
+def test_flux_finds_no_variable_to_substitute(control_plane):
+    folders = (
+        "overlays/quick-start",
+        "driver-fpga",
+        "monitoring",
+        "components/autoscaling",
+        "components/extended-resources",
+    )
+    texts = (control_plane.kubectl("kustomize", str(ROOT / "manifests" / folder)) for folder in folders)
+    with_variables = {
+        (
+            one["metadata"]["name"],
+            one["metadata"].get("annotations", {}).get("kustomize.toolkit.fluxcd.io/substitute"),
+        )
+        for text in texts
+        for one in yaml.safe_load_all(text)
+        if re.search(r"\$[{$]", json.dumps(one))
+    }
+    assert with_variables == {("sharing-affinity-dashboard", "disabled")}
