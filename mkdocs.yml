@@ -97,6 +97,7 @@ nav:
           - tasks/platforms.md
           - tasks/example-driver.md
           - tasks/drivers.md
+          - tasks/gitops.md
           - tasks/cel.md
           - tasks/change-extractors.md
           - tasks/nvidia.md

@@ -37,7 +37,7 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Fenced")].status
         - name: Ready
           type: string
-          description: The operator allocates from all pools
+          description: The fence holds, and the operator allocates the devices
           jsonPath: .status.conditions[?(@.type=="Ready")].status
         - name: Reason
           type: string
@@ -230,7 +230,15 @@ spec:
             status:
               description: What the operator found.
               type: object
+              # Without the defaults, Helm and Flux take an object that no operator has seen for ready.
+              default: {}
               properties:
+                observedGeneration:
+                  description: The generation of the spec that this status is about. 0 until the operator has seen one.
+                  type: integer
+                  format: int64
+                  minimum: 0
+                  default: 0
                 pools:
                   description: Number of pools that the driver has published.
                   type: integer
@@ -265,7 +273,7 @@ spec:
                   description: |-
                     Accepted: every extractor compiles and the cost budget holds. OthersAffected: workloads that exist
                     rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
-                    Ready: the operator allocates from all pools. ExtractorsHealthy: no extractor fails on a claim.
+                    Ready: the fence holds, also without pools. ExtractorsHealthy: no extractor fails on a claim.
                     KeysConsistent: no device has holders with different keys.
                     KeysEffective: no key is known to miss the setting that it should read.
                     Overridden: the driver publishes extractors of its own.

@@ -181,12 +181,15 @@ spec:
             status:
               description: What the operator found.
               type: object
+              # Without the defaults, Helm and Flux take an object that no operator has seen for ready.
+              default: {}
               properties:
                 observedGeneration:
-                  description: The generation of the spec that this status is about.
+                  description: The generation of the spec that this status is about. 0 until the operator has seen one.
                   type: integer
                   format: int64
                   minimum: 0
+                  default: 0
                 nodes:
                   description: Number of nodes that match the selector.
                   type: integer

@@ -201,7 +201,8 @@ def test_the_api_server_keeps_every_field(control_plane, old):
     made = control_plane.request("POST", path, {**old, "metadata": {"name": name}})
     try:
         stored = control_plane.request("PUT", f"{path}/{name}/status", {**made, "status": old["status"]})
-        assert (stored["spec"], stored["status"]) == (old["spec"], old["status"])
+        default = {"observedGeneration": 0} if old["kind"] == "SharingAffinityDriver" else {}
+        assert (stored["spec"], stored["status"]) == (old["spec"], default | old["status"])
     finally:
         control_plane.request("DELETE", f"{path}/{name}")
 

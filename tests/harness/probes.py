@@ -45,6 +45,11 @@ def no_c_compiler() -> str | None:
     return None if shutil.which("cc") else "no cc on PATH"
 
 
+def no_lua() -> str | None:
+    """Argo CD runs its health checks as Lua 5.1. Debian's package is lua5.1."""
+    return None if shutil.which("lua5.1") else "no lua5.1 on PATH"
+
+
 def no_ipv6() -> str | None:
     """Containers often have IPv6 turned off."""
     try:

@@ -32,7 +32,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Fenced")].status
       name: Fenced
       type: string
-    - description: The operator allocates from all pools
+    - description: The fence holds, and the operator allocates the devices
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
@@ -222,13 +222,14 @@ spec:
               message: each key must be the name of an entry of spec.sharingAffinity that is not preferred
               rule: '!has(self.acceptedValues) || self.sharingAffinity.size() == 0 || self.acceptedValues.all(key, self.sharingAffinity.exists(e, e.name == key && !(has(e.preferred) && e.preferred)))'
           status:
+            default: {}
             description: What the operator found.
             properties:
               conditions:
                 description: |-
                   Accepted: every extractor compiles and the cost budget holds. OthersAffected: workloads that exist
                   rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
-                  Ready: the operator allocates from all pools. ExtractorsHealthy: no extractor fails on a claim.
+                  Ready: the fence holds, also without pools. ExtractorsHealthy: no extractor fails on a claim.
                   KeysConsistent: no device has holders with different keys.
                   KeysEffective: no key is known to miss the setting that it should read.
                   Overridden: the driver publishes extractors of its own.
@@ -296,6 +297,12 @@ spec:
                   operator works, and the status may be wrong.
                 format: date-time
                 type: string
+              observedGeneration:
+                default: 0
+                description: The generation of the spec that this status is about. 0 until the operator has seen one.
+                format: int64
+                minimum: 0
+                type: integer
               pools:
                 description: Number of pools that the driver has published.
                 format: int64
@@ -496,6 +503,7 @@ spec:
             - maxNodes
             type: object
           status:
+            default: {}
             description: What the operator found.
             properties:
               askedNodes:
@@ -563,7 +571,8 @@ spec:
                 minimum: 0
                 type: integer
               observedGeneration:
-                description: The generation of the spec that this status is about.
+                default: 0
+                description: The generation of the spec that this status is about. 0 until the operator has seen one.
                 format: int64
                 minimum: 0
                 type: integer

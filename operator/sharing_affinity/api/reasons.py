@@ -193,6 +193,7 @@ CONDITION_REASONS: Final = {
     READY: (
         DriverReason.POOLS_READY,
         DriverReason.NO_POOLS,
+        DriverReason.RULE_MISSING,
         DriverReason.SETTLING,
         SliceReason.DOES_NOT_COMPILE,
         SliceReason.TOO_EXPENSIVE,

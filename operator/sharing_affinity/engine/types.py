@@ -628,6 +628,8 @@ class DriverStatus:
     overridden: tuple[str, ...]
     mixed: tuple[str, ...] = ()
     always_failing: bool = False
+    has_rule: bool = True
+    """The operator's own DeviceTaintRule fences the driver."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -96,7 +96,7 @@ async def test_the_heartbeat_through_an_upgrade_and_a_rollback(plural, site):
         live = live_status.LiveStatus(client, kind, lambda: now, lambda: now)
         await live.write("a", uid, ready)
         old = stored()
-        assert list(old["status"]) == ["conditions"]
+        assert list(old["status"]) == ["conditions", "observedGeneration"]
         now += live_status.RECHECK - 1
         assert live.is_shown(ready)
 

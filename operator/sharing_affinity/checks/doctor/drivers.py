@@ -101,7 +101,8 @@ def _false(raw: Json) -> list[Json]:
 
 def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
     stored = _false(raw)
-    served = all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
+    # If the driver taints its devices, no stored condition says whether the operator can add a rule.
+    served = not status.fenced and all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
     false = [c for c in driver_view(status, rules_served=served)["conditions"] if c["status"] == "False"]
     # Only the operator has tried the extractors on pending claims.
     false += [c for c in stored if c["type"] == reasons.EXTRACTORS_HEALTHY]

@@ -180,6 +180,7 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         accepted_message=accepted.message,
         failures=_failures(state, declared_pool) if declared_pool else (),
         fenced=covers or (devices > 0 and all(d.fenced for pool in pools for d in pool.listed)),
+        has_rule=covers,
         settling=covers and state.pool_cache.rule_settles_at(name) > now,
         pools=len(pools),
         devices=devices,

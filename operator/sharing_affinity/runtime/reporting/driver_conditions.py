@@ -33,6 +33,7 @@ _TOPICS: Final = (
     Topic.POOLS,
     Topic.DECISIONS,
 )
+_FAULTS_OF_A_POOL: Final = (PoolState.INCOMPLETE, PoolState.INVALID)
 
 log = structlog.get_logger("driver conditions")
 
@@ -42,7 +43,7 @@ def driver_view(status: DriverStatus, *, rules_served: bool) -> dict[str, Any]:
     conditions = [
         make_condition(reasons.ACCEPTED, status.accepted, status.accepted_reason, status.accepted_message),
         make_condition(reasons.FENCED, status.fenced, *_fenced(status, rules_served)),
-        make_condition(reasons.READY, *_ready(status)),
+        make_condition(reasons.READY, *_ready(status, rules_served)),
         extractors_healthy(status.failures),
         make_condition(reasons.KEYS_CONSISTENT, not status.mixed, *_consistent(status)),
     ]
@@ -53,6 +54,7 @@ def driver_view(status: DriverStatus, *, rules_served: bool) -> dict[str, Any]:
         )
         conditions.append(make_condition(reasons.OVERRIDDEN, True, DriverReason.OWN_EXTRACTORS, message))
     return {
+        "observedGeneration": status.generation,
         "pools": status.pools,
         "devices": status.devices,
         "conditions": [{**c, "observedGeneration": status.generation} for c in conditions],
@@ -86,24 +88,33 @@ def _consistent(status: DriverStatus) -> tuple[str, str]:
     )
 
 
-def _ready(status: DriverStatus) -> tuple[bool, str, str]:
+def _ready(status: DriverStatus, rules_served: bool) -> tuple[bool, str, str]:
+    """Helm and Flux wait for this condition. So it is also true without nodes, or with a broken pool."""
     if not status.accepted:
         return False, status.accepted_reason, status.accepted_message
-    if not status.pools:
-        return False, DriverReason.NO_POOLS, "the driver has published no ResourceSlices"
     if not status.fenced:
         return False, PoolState.UNFENCED, "the devices are not fenced"
-    if status.withheld:
-        pool, reason, message = status.withheld[0]
-        count = f"{len(status.withheld)} of {status.pools} pools are not used"
-        return False, reason, f"{count}. Pool {pool}: {message}"
+    if refused := [pool for pool in status.withheld if pool[1] not in _FAULTS_OF_A_POOL]:
+        return False, *_withheld(status, *refused[0])
     if status.always_failing:
         keys = ", ".join(sorted({key for key, _ in status.failures}))
         return False, ExtractorReason.EVALUATION_FAILED, f"the extractor of key {keys} works for no claim"
+    if rules_served and not status.has_rule:
+        # The driver's own taints cover only the devices of today, and the rule will have to settle.
+        rule = names.fence_rule(status.name)
+        return False, DriverReason.RULE_MISSING, f"DeviceTaintRule {rule} does not exist yet"
     if status.settling:
         message = "the devices were fenced too recently; waiting for schedulers to observe the taint"
         return False, DriverReason.SETTLING, message
+    if not status.pools:
+        return True, DriverReason.NO_POOLS, "the driver has published no ResourceSlices; new ones are fenced"
+    if status.withheld:
+        return True, *_withheld(status, *status.withheld[0])
     return True, DriverReason.POOLS_READY, f"the operator allocates all {status.devices} devices"
+
+
+def _withheld(status: DriverStatus, pool: str, reason: str, message: str) -> tuple[str, str]:
+    return reason, f"{len(status.withheld)} of {status.pools} pools are not used. Pool {pool}: {message}"
 
 
 class DriverConditions:
@@ -166,4 +177,4 @@ class DriverConditions:
         if live.is_shown(view) or not self._leading():
             return
         await self._pacer.wait()
-        await live.write(status.name, status.uid, view)
+        await live.write(status.name, status.uid, view, defaulted=("observedGeneration",))

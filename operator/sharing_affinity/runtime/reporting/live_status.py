@@ -10,7 +10,7 @@ field, only after a change, and tries the field again from time to time.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api.reader import format_time
@@ -41,11 +41,18 @@ class LiveStatus:
         """Whether this status, which has no times, is stored with a recent heartbeat."""
         return status == self._written and self._now() < self._due
 
-    async def write(self, name: str, uid: str, status: Mapping[str, Any]) -> None:
-        """Add the times, and write the status. Raises `ApiError`, `NoAnswerError`."""
+    async def write(
+        self, name: str, uid: str, status: Mapping[str, Any], *, defaulted: Collection[str] = ()
+    ) -> None:
+        """Add the times, and write the status. Raises `ApiError`, `NoAnswerError`.
+
+        The ``defaulted`` fields have a default in each definition that knows them. So they are left out if
+        the stored object lacks them."""
         stored: Mapping[str, Any] = await self._client.request("GET", self._kind.item("", name))
         known, stamp = (stored.get("status") or {}).get("conditions") or (), format_time(self._wall())
         timed = {**status, "conditions": keep_times(status["conditions"], known, stamp)}
+        for field in set(defaulted).difference(stored.get("status") or ()):
+            del timed[field]
         now = self._now()
         if now >= self._unknown_until:
             try:

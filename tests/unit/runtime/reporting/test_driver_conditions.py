@@ -39,10 +39,19 @@ def shown(status: DriverStatus, *, rules_served: bool = True) -> dict[str, str]:
     ("change", "fenced", "ready"),
     [
         ({}, "True DevicesTainted", "True PoolsReady"),
-        ({"pools": 0, "devices": 0}, "True DevicesTainted", "False NoPools"),
+        ({"pools": 0, "devices": 0}, "True DevicesTainted", "True NoPools"),
+        ({"pools": 0, "devices": 0, "settling": True}, "True DevicesTainted", "False Settling"),
+        ({"pools": 0, "devices": 0, "fenced": False}, "False RuleMissing", "False Unfenced"),
+        ({"has_rule": False}, "True DevicesTainted", "False RuleMissing"),
         ({"fenced": False}, "False RuleMissing", "False Unfenced"),
         ({"settling": True}, "True DevicesTainted", "False Settling"),
-        ({"withheld": (("a", "Incomplete", "1 of 2"),)}, "True DevicesTainted", "False Incomplete"),
+        ({"withheld": (("a", "Incomplete", "1 of 2"),)}, "True DevicesTainted", "True Incomplete"),
+        ({"withheld": (("a", "Invalid", ""),), "settling": True}, "True DevicesTainted", "False Settling"),
+        (
+            {"withheld": (("a", "Invalid", ""), ("b", "FenceBreached", ""))},
+            "True DevicesTainted",
+            "False FenceBreached",
+        ),
     ],
 )
 def test_progress(change: dict[str, object], fenced: str, ready: str) -> None:
@@ -61,6 +70,10 @@ def test_a_server_without_rules_says_what_to_do() -> None:
     assert shown(status, rules_served=False)["Fenced"] == "False RulesNotServed"
     fenced = driver_view(status, rules_served=False)["conditions"][1]
     assert "Upgrade to Kubernetes 1.37" in fenced["message"]
+
+
+def test_the_taints_of_a_driver_are_enough_on_a_server_without_rules() -> None:
+    assert shown(replace(READY, has_rule=False), rules_served=False)["Ready"] == "True PoolsReady"
 
 
 def test_extractors_that_the_driver_publishes_are_named() -> None:
