@@ -8,8 +8,9 @@ from harness import objects as o
 from harness.apps import makers_of, template, workload
 from harness.capacity import holder
 from harness.commands import Cli
+from harness.worlds import World
 
-from sharing_affinity.api import names
+from sharing_affinity.api import names, parse_pod
 from sharing_affinity.api.pod_labels import entry
 from sharing_affinity.engine.workloads.reader import Stay
 
@@ -209,6 +210,14 @@ def test_a_pod_moves_only_if_its_replacement_gets_the_same_key_from_a_label(
         flags = "--repack=true", f"--lock-preemption={mode}"
         said = cli.run("explain", "pod", "waiter", *flags, "-f", dump.file)[1]
         assert (Stay.OTHER_LABEL in " ".join(said.split())) != moves
+
+
+def test_the_next_pod_has_the_label_of_its_template_whatever_the_running_one_has():
+    dump = Dump("StatefulSet")
+    dump.labels["tier"], dump.controller["spec"]["template"]["metadata"]["labels"]["tier"] = "by-hand", "a"
+    driver = o.affinity_driver([{"name": "tier", "podLabel": "tier", "default": "none"}])
+    w = World(driver, o.device_slice(pool="a"), dump.claim, dump.pod, dump.controller)
+    assert w.engine.workloads.successor(parse_pod(dump.pod)).labels["tier"] == "a"
 
 
 def test_the_last_ready_pod_of_a_stuck_rollout_stays(cli):

@@ -191,6 +191,13 @@ class Workloads:
         pod = successors.as_admitted(pod)
         if (controller := self._maker(pod)) is not None:
             pod = successors.from_template(pod, controller, classes)
+            # Unlike its spec, the labels of a pod can change without a trace.
+            stated = {**pod.labels, **controller.template.labels}
+            if any(
+                stated.get(one.extractor.label) != pod.labels.get(one.extractor.label)
+                for one in self._held_labels(pod)
+            ):
+                pod = replace(pod, labels=stated)
         return successors.converted(pod, classes, held) if pod.scheduled else pod
 
     def _classes_for(self, pod: Pod) -> successors.Converting:
@@ -216,17 +223,18 @@ class Workloads:
             self._view(ref)  # so that one round of reads is enough
         if (controller := self._maker(pod)) is None or controller.template.node_name:
             return Stay.UNKNOWN
+        successor = self.successor(pod)
+        if self.changed_labels(pod) or self.changed_labels(successor):
+            return Stay.OTHER_LABEL
         outdated = controller.revision not in (None, *pod.labels.items()) or not controller.observed
         admitted, held = successors.as_admitted(pod), self._by_scheduler(pod)
         alike = successors.converted(admitted, self._classes_for(pod), held) if held else admitted
-        if (outdated and controller.kind == "StatefulSet") or self.successor(pod) != alike:
+        if (outdated and controller.kind == "StatefulSet") or successor != alike:
             return Stay.OTHER_POD
         if held and not alike.claims:
             return Stay.UNCONVERTED
         if not all(self._gets_again(pod, entry) for entry in admitted.claims):
             return Stay.OTHER_CLAIM
-        if self.changed_labels(pod) or self.changed_labels(pod, controller.template):
-            return Stay.OTHER_LABEL
         if held is None or alike == admitted:
             pod = admitted
         elif not self._stand_for(held, alike.claims[len(admitted.claims) :]):
@@ -243,11 +251,13 @@ class Workloads:
         made = self.templates(pod.meta.namespace, entry.template)
         return bool(made) and all(_asks(one) == _asks(claim) and not one.meta.deleting for one in made)
 
-    def changed_labels(self, pod: Pod, template: Pod | None = None) -> list[HeldLabel]:
-        """The keys of a pod's claims to which its labels, or those of a template, would give other values."""
-        labels = {**pod.labels, **template.labels} if template else pod.labels
+    def changed_labels(self, pod: Pod) -> list[HeldLabel]:
+        """The keys of a pod's claims to which its labels would give other values."""
+        return [held for held in self._held_labels(pod) if held.differs(pod.labels)]
+
+    def _held_labels(self, pod: Pod) -> list[HeldLabel]:
         claims = filter(None, (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims))
-        return [held for claim in claims for held in held_labels(claim, self._pools) if held.differs(labels)]
+        return [held for claim in claims for held in held_labels(claim, self._pools)]
 
     def _stand_for(self, held: Claim, entries: Iterable[PodClaim]) -> bool:
         """Whether the templates of a conversion ask for the same devices as kube-scheduler's claim."""
