@@ -84,5 +84,5 @@ def of_change(
     for name in (*(f"key {key}" for key in lost), *scope):
         found = f"driver {status.name}: the change removes {name}, so pods that differ in it can share"
         yield Finding(CHECK, WARNING, f"{found} a device", "keep it in the manifest, unless that is intended")
-    earlier = history.extended(history.stored(raw or {}), stored.extractors)
+    earlier = history.with_spec(raw or {})
     yield from findings(status, inventory, templates, (one for one in earlier if one.name not in lost))

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
-from sharing_affinity.api import BadObject, Extractor, names
+from sharing_affinity.api import BadObject, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.extractors import read_driver_extractors
 from sharing_affinity.api.reader import Reader
 
@@ -26,6 +26,13 @@ def stored(raw: Mapping[str, Any]) -> tuple[Extractor, ...]:
         entries = Reader.document_of(raw, names.DRIVER_KIND).obj("status").items(KEY_HISTORY)
         return read_driver_extractors(Reader.document_of({"sharingAffinity": entries}, names.DRIVER_KIND), [])
     return ()
+
+
+def with_spec(raw: Mapping[str, Any]) -> tuple[Extractor, ...]:
+    """As `stored`, with the present keys of the object, if they can be read."""
+    with suppress(BadObject):
+        return extended(stored(raw), parse_affinity_driver(raw).extractors)
+    return stored(raw)
 
 
 def extended(history: Iterable[Extractor], extractors: Iterable[Extractor]) -> tuple[Extractor, ...]:

@@ -150,7 +150,7 @@ def _lack(keys: RequestKeys) -> _Lack | None:
     hint = f": {' '.join(dict.fromkeys(hints))}" if hints else ""
     if configs and not any(extractor.reads(config) for extractor in keys.extractors for config in configs):
         hint = f": its config has another {config_fields.mismatch(extractors[0], configs[-1])}"
-        if other := unread(extractors[0], keys.extractors, configs):
+        if (other := unread(extractors[0], keys.extractors, configs)) and other.found:
             hint += (
                 f', "{shorten(other.found)}"; if that is right, an administrator has to correct the '
                 f"extractor of key {extractors[0].name}"

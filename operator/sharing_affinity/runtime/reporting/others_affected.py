@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 import structlog
 
-from sharing_affinity.api import Extractor, parse_affinity_driver
+from sharing_affinity.api import Extractor
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
@@ -221,7 +221,7 @@ class OthersAffected:
         stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", name))
         known, before = (stored.get("status") or {}).get("conditions") or (), history.stored(stored)
         timed = keep_times(conditions, known, format_time(time.time()))
-        read = history.extended(before, parse_affinity_driver(stored).extractors)
+        read = history.with_spec(stored)
         if (read != before or any(one not in known for one in timed)) and self._leading():
             status = {"conditions": timed, history.KEY_HISTORY: [one.as_json() for one in read]}
             await apply_status(self._client, DRIVERS, name, status, uid, FIELD_MANAGER)
