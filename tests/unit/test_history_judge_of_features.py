@@ -7,13 +7,16 @@ from dataclasses import fields
 from pathlib import Path
 
 import pytest
+from harness import labelled
 from harness.real_controllers import stories
 from harness.real_controllers.bounds.judge import DRIVER
 from harness.real_controllers.excuses import RACE
 from harness.real_controllers.features import Features
 from harness.real_controllers.judge import EVICTIONS_END
+from harness.real_controllers.labels.steps import draw as draw_with_labels
 from harness.real_controllers.moves import EVICTING, PLAN
 from harness.real_controllers.record import PLACEHOLDER
+from harness.real_controllers.steps import WITH_LABELS
 from harness.real_controllers.together import judge
 from harness.real_controllers.together.player import TogetherPlayer
 from harness.real_controllers.together.restarts import restarts_get_their_replicas_back
@@ -253,7 +256,11 @@ def test_a_request_for_a_node(story, most, broken):
 def test_the_seeds_draw_each_pair_of_features_and_each_step():
     assert draw(1) == draw(1)
     histories, names = [draw(seed) for seed in range(300)], [one.name for one in fields(Features)]
+    names.remove("labels")  # only the later seeds draw it
+    with_labels = [draw_with_labels(seed).features for seed in range(WITH_LABELS, WITH_LABELS + 100)]
     for first in names:
+        pairs = {(getattr(one, first), one.labels) for one in with_labels}
+        assert len(pairs) == len(labelled.SOURCES) * (3 if first == "preemption" else 2)
         for second in set(names) - {first}:
             pairs = {(getattr(one.features, first), getattr(one.features, second)) for one in histories}
             assert len(pairs) == (6 if "preemption" in (first, second) else 4)

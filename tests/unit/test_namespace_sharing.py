@@ -54,6 +54,7 @@ def locks(w: Preempting) -> dict[str, str]:
 
 
 def unhealthy(w: Preempting) -> list[str]:
+    w.show(o.fence_rule())  # the operator makes it, and Ready waits for it
     (status,) = w.engine.driver_statuses(w.now)
     conditions = driver_view(status, rules_served=True)["conditions"]
     return [condition["type"] for condition in conditions if condition["status"] == "False"]

@@ -36,6 +36,7 @@ def ask(w, tier, pod=None, **more):
 
 
 def conditions(w):
+    w.show(o.fence_rule())  # the operator makes it, and Ready waits for it
     (status,) = w.engine.driver_statuses(w.now)
     return {c["type"]: c for c in driver_view(status, rules_served=True)["conditions"]}
 
