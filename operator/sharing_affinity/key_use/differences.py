@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import reduce
 from operator import getitem
 from typing import Any, NamedTuple
@@ -38,13 +38,16 @@ class Setting(NamedTuple):
 
 
 def settings(
-    samples: Samples, extractors: Sequence[Extractor], working: Sequence[Extractor]
+    samples: Samples,
+    requests: Iterable[Configs],
+    extractors: Sequence[Extractor],
+    working: Sequence[Extractor],
 ) -> Iterator[Setting]:
-    """List all fields of the samples. Only the ``working`` ones of the ``extractors`` count as reading."""
+    """List all fields of these requests. Only the ``working`` ones of the ``extractors`` count as reading."""
     groups: dict[tuple[str, ...], list[dict[_Place, str]]] = {}
     found: dict[_Place, Config] = {}
     last_only = any(extractor.last_only for extractor in extractors)
-    for configs in samples.requests():
+    for configs in requests:
         samples.pause()
         values = {}
         for place, (text, config) in _values(configs, last_only=last_only).items():

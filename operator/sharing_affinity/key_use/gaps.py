@@ -6,9 +6,14 @@ that no key reads, and one of these holds:
 * Claims that can share a device differ in that field.
 * That field has the name that the key looks for, in another place or in a config of another type.
 
-A key that claims do set is a gap if it looks for a further field that no claim has, and claims differ in a
-field near that one. A removed or changed key is a gap while it would keep claims apart that can now share a
-device (:mod:`history`).
+A key that claims do set is a gap in these cases:
+
+* It looks for a further field that no claim has, and claims differ in a field near that one.
+* The claims that take its default differ in a field with the name that the key looks for.
+* With ``configPrecedence: Last``, a config of another kind hides the one that has the field.
+
+A removed or changed key is a gap while it would keep claims apart that can now share a device
+(:mod:`history`).
 
 All pods differ in some label. So for a ``podLabel`` that no pod has, only a label with a like name counts.
 The texts name fields, kinds and labels, but no value.
@@ -25,14 +30,17 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.api import AffinityDriver, Extractor
 from sharing_affinity.api.config_fields import Path, fields_of
-from sharing_affinity.api.extractors import FIELD, POD_LABEL, FieldExtractor, LabelExtractor, label_keys
+from sharing_affinity.api.extractors import ANY, FIELD, POD_LABEL, FieldExtractor, LabelExtractor, label_keys
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.spelling import is_slip
 from sharing_affinity.api.unread import Unread, other_type
 from sharing_affinity.key_use.differences import Setting, settings
 from sharing_affinity.key_use.history import KEY_HISTORY
-from sharing_affinity.key_use.samples import Samples
+from sharing_affinity.key_use.samples import Configs, Samples
 
+_MISSES: Final = "it misses a setting"
+_ALIKE: Final = 0.6
+"""Below this likeness of the names, an unused key is as likely as a wrong one."""
 _COMPARED: Final = 128
 """Longer names are compared by their beginning."""
 
@@ -51,15 +59,21 @@ def gaps(driver: AffinityDriver, samples: Samples, history: Iterable[Extractor] 
     extractors = [one for one in driver.extractors if samples.can_read(one)]
     of_configs = [one for one in extractors if not isinstance(one, LabelExtractor)]
     requests = samples.requests()
-    every = list(settings(samples, of_configs, ()))
+    every = list(settings(samples, requests, of_configs, ()))
     working = [one for one in of_configs if _is_set(one, samples, every)]
-    every = list(settings(samples, of_configs, working))
+    every = list(settings(samples, requests, of_configs, working))
     found: dict[str, Gap | None] = {}
     for one in extractors:
         if isinstance(one, LabelExtractor):
             found[one.name] = _of_label(one, samples, extractors)
         elif one in working:
-            found[one.name] = _of_further_field(one, every)
+            unset = [configs for configs in requests if one.default and samples.value(one, configs) == ""]
+            moved = [s for s in settings(samples, unset, of_configs, working) if s.differs]
+            found[one.name] = (
+                _of_further_field(one, every)
+                or _of_hidden_config(one, samples, unset)
+                or _of_unset_key(one, samples, moved, is_used=True)
+            )
         elif any(samples.lets_pass(one, configs) for configs in requests):
             found[one.name] = _of_unset_key(one, samples, every)
     for earlier in filter(samples.can_read, history if len(extractors) == len(driver.extractors) else ()):
@@ -92,7 +106,11 @@ def _is_set(extractor: Extractor, samples: Samples, every: Sequence[Setting]) ->
     return not found or any(found)
 
 
-def _of_unset_key(extractor: Extractor, samples: Samples, every: Sequence[Setting]) -> Gap | None:
+def _of_unset_key(
+    extractor: Extractor, samples: Samples, every: Sequence[Setting], *, is_used: bool = False
+) -> Gap | None:
+    """``is_used``: other claims than those of ``every`` set the key."""
+    needs_name = is_used or extractor.preferred
     paths = _paths(extractor) or [(extractor.name,)]
     names = [name.lower() for name in (extractor.name, *(path[-1] for path in paths))]
     ranked = []
@@ -102,18 +120,36 @@ def _of_unset_key(extractor: Extractor, samples: Samples, every: Sequence[Settin
         samples.pause()
         has_path = any(_is_in(one.path, path) for path in paths)
         has_name = any(is_slip(one.path[-1], path[-1]) for path in paths)
-        if has_path or has_name or (one.differs and extractor.reads(one.config)):
+        if has_path or has_name or (one.differs and extractor.reads(one.config) and not needs_name):
             likeness = max(_likeness(name, one.path[-1].lower()) for name in names)
             ranked.append(((has_path, has_name, likeness, one.differs), one))
     if not ranked:
         return None
-    _, meant = max(ranked, key=itemgetter(0))
+    (has_path, has_name, likeness, _), meant = max(ranked, key=itemgetter(0))
+    effect = _MISSES if is_used else _effect(extractor)
     if not extractor.reads(meant.config):
-        return _gap(extractor, other_type(extractor, meant.config), _effect(extractor), meant)
-    if absent := [path for path in paths if not any(_is_in(one.path, path) for one in every)]:
-        return _gap(extractor, _other_field(extractor, absent, meant), _effect(extractor), meant)
-    problem = f"its expression gives no claim a value, so {_effect(extractor)}{_sharing(meant)}"
-    return Gap(extractor.name, "expression", problem, "check its conditions on apiVersion and kind")
+        unread = other_type(extractor, meant.config)
+    elif absent := [path for path in paths if not any(_is_in(one.path, path) for one in every)]:
+        unread = _other_field(extractor, absent, meant)
+    else:
+        problem = f"its expression gives no claim a value, so {effect}{_sharing(meant)}"
+        return Gap(extractor.name, "expression", problem, "check its conditions on apiVersion and kind")
+    gap = _gap(extractor, unread, effect, meant, "some claims lack" if is_used else "no claim has")
+    if has_path or has_name or likeness >= _ALIKE:
+        return gap
+    return gap._replace(
+        remedy=f"{gap.remedy} If the key is right, this ends when a claim or template sets it"
+    )
+
+
+def _of_hidden_config(extractor: Extractor, samples: Samples, unset: Iterable[Configs]) -> Gap | None:
+    for configs in unset if extractor.last_only and extractor.kind == ANY else ():
+        kinds = [found.get("kind") if isinstance(found := one.parameters, dict) else None for one in configs]
+        for config, kind in zip(configs, kinds, strict=True):
+            if kind and kind != kinds[-1] and samples.value(extractor, (config,)):
+                problem = f"it reads only the last config of a claim, which has another kind, so {_MISSES}"
+                return Gap(extractor.name, "kind", problem, f'add "kind: {shorten(str(kind))}"')
+    return None
 
 
 def _likeness(name: str, other: str) -> float:
@@ -129,7 +165,7 @@ def _of_further_field(extractor: Extractor, every: Sequence[Setting]) -> Gap | N
     absent = [path for path in _paths(extractor) if not any(_is_in(one.path, path) for one in own)]
     for one in (one for one in own if one.is_ignored or (one.differs and not one.is_read)):
         if near := [p for p in absent if p[-1] == one.path[-1] or (p[1:] and _is_in(one.path, p[:-1]))]:
-            return _gap(extractor, _other_field(extractor, near, one), "it misses a setting", one)
+            return _gap(extractor, _other_field(extractor, near, one), _MISSES, one)
     return None
 
 
@@ -138,8 +174,9 @@ def _other_field(extractor: Extractor, absent: Sequence[Path], meant: Setting) -
     return Unread(FIELD if isinstance(extractor, FieldExtractor) else "expression", wanted, str(meant))
 
 
-def _gap(extractor: Extractor, unread: Unread, effect: str, meant: Setting) -> Gap:
-    problem = f'no claim has the {unread.noun} "{unread.wanted}", so {effect}{_sharing(meant)}'
+def _gap(extractor: Extractor, unread: Unread, effect: str, meant: Setting, who: str = "no claim has") -> Gap:
+    where = " in the last config" if extractor.last_only and unread.noun == "field" else ""
+    problem = f'{who} the {unread.noun} "{unread.wanted}"{where}, so {effect}{_sharing(meant)}'
     return Gap(extractor.name, unread.attribute, problem, unread.remedy)
 
 

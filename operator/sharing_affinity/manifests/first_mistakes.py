@@ -15,7 +15,7 @@ from sharing_affinity.api import BadObject, DeviceConfig, Extractor, MetadataSli
 from sharing_affinity.api.classes import FROM_CLAIM
 from sharing_affinity.api.config_fields import plain_field
 from sharing_affinity.api.cost_advice import field_advice, quoted
-from sharing_affinity.api.extractors import FieldExtractor, expression_for, label_keys
+from sharing_affinity.api.extractors import POD_LABEL, FieldExtractor, expression_for
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.api.spelling import misspelt
@@ -63,6 +63,12 @@ def configs_of(objects: Iterable[Mapping[str, Any]]) -> dict[str, list[Config]]:
 
 def find(documents: Collection[Document]) -> Iterator[Mistake]:
     """Yield each mistake in the extractors of files once, however many pools have it."""
+    drivers = [one.raw for one in documents if one.raw["kind"] == names.DRIVER_KIND]
+    labels = set(values_at(drivers, f"spec.sharingAffinity.{POD_LABEL}", str))
+    for document in documents if labels else ():
+        yield from (
+            Mistake(document, "metadata.labels", one) for one in misplaced_labels(document.raw, labels)
+        )
     if not any(one.origin and has_extractors(one.raw) for one in documents):
         return
     owners: list[tuple[Document, MetadataSlice]] = []
@@ -73,10 +79,6 @@ def find(documents: Collection[Document]) -> Iterator[Mistake]:
     for document, owner in owners:
         for index, extractor in enumerate(owner.extractors):
             first.setdefault(owner.driver, {}).setdefault(extractor, (document, index))
-    labels = {label for extractors in first.values() for label in label_keys(extractors).values()}
-    for document in documents if labels else ():
-        for problem in misplaced_labels(document.raw, labels):
-            yield Mistake(document, "metadata.labels", problem)
     configs, evaluator = configs_of(one.raw for one in documents), CelEvaluator()
     for driver, extractors in first.items():
         own = configs.get(driver, [])

@@ -91,6 +91,39 @@ def test_files_with_a_key_that_reads_nothing_get_a_warning(cli, command, wrong, 
     assert "seventy" not in warning
 
 
+@pytest.mark.parametrize(
+    ("moved", "said"),
+    [
+        (lambda vlan: {"network": {"vlan": vlan}}, 'did you mean "network.vlan"?'),
+        (lambda vlan: {"Vlan": vlan}, 'did you mean "Vlan"?'),
+        (lambda vlan: {"kind": "PortConfig", "vlan": vlan}, 'did you mean "PortConfig"?'),
+    ],
+)
+def test_one_claim_that_sets_a_key_does_not_hide_that_others_set_it_elsewhere(moved, said):
+    (warning,) = preflight(cluster([VLAN], {"vlan": 1}, moved(7), moved(8)), [VLAN])
+    assert warning.startswith("key vlan: some claims lack the")
+    assert warning.endswith(said)
+
+
+def test_a_later_config_of_another_kind_hides_a_setting():
+    key, w = {"name": "vlan", "field": "vlan", "default": "1"}, cluster([])
+    configs = [o.config(o.nic("A", vlan=7)), o.config({"kind": "QoSConfig", "priority": 1})]
+    w.start("pod", None, claim={"configs": configs})
+    (warning,) = preflight(w, [key], configPrecedence="Last")
+    assert warning.endswith('add "kind: NICConfig"')
+    assert preflight(w, [VLAN], configPrecedence="Last") == preflight(w, [key]) == []
+
+
+def test_a_template_that_sets_an_unused_key_ends_its_warning():
+    w = cluster([SUBNET, VLAN], {"ifName": "net1"}, {"ifName": "net2"})
+    (warning,) = preflight(w, [SUBNET, VLAN])
+    assert warning.endswith("If the key is right, this ends when a claim or template sets it")
+    unused = template("unused", o.claim("any", configs=[o.config(o.nic("A", vlan=20))])["spec"])
+    assert preflight(w, [SUBNET, VLAN], more=[unused]) == []
+    optional = [SUBNET, {**VLAN, "preferred": True}]
+    assert preflight(cluster(optional, {"ifName": "net1"}, {"ifName": "net2"}), optional) == []
+
+
 def test_an_expression_with_a_wrong_condition_is_a_warning():
     guarded = {
         "name": "vlan",
