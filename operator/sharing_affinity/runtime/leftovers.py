@@ -145,10 +145,10 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     found += [
         _leftover(s, Action.CONDITIONS) for s in objects["SharingAffinitySlice"] if any(_ours_on_slice(s))
     ]
-    found += [_leftover(d, Action.CONDITIONS) for d in objects[DRIVERS.kind] if d.get("status")]
+    found += [_leftover(d, Action.CONDITIONS) for d in objects[DRIVERS.kind] if _has_status(d)]
     found += [_leftover(pod, Action.DISMISS) for pod in objects["Pod"] if _is_placeholder(pod)]
     found += [
-        _leftover(g, Action.CONDITIONS) for g in await _if_allowed(client, NODE_GROUPS) if g.get("status")
+        _leftover(g, Action.CONDITIONS) for g in await _if_allowed(client, NODE_GROUPS) if _has_status(g)
     ]
     found += await _of_conversion(client, objects["Pod"])
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
@@ -326,6 +326,11 @@ class Remover:
         }
         path = METADATA.item("", meta["name"], "status")
         await self._client.request("PATCH", path, body=body, content_type=MERGE_PATCH)
+
+
+def _has_status(raw: Mapping[str, Any]) -> bool:
+    """Whether an operator has written a status. The API server adds the default by itself."""
+    return raw.get("status") not in (None, {}, {"observedGeneration": 0})
 
 
 def _leftover(raw: Mapping[str, Any], action: Action) -> Leftover:
