@@ -23,6 +23,7 @@ from sharing_affinity.allocator.result import allocation
 from sharing_affinity.api import parse_claim, parse_kubernetes_version, quantity
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine import Applied, Options
+from sharing_affinity.engine.adoption.trial import ANY_POD
 from sharing_affinity.engine.placement.candidates import affinity_problem
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.pod_claims import PodClaims
@@ -91,7 +92,7 @@ class Ours:
             pass
 
     def _on_node(self, state: ClusterState, decider: Placer, claims: Any, name: str) -> list[JSON] | str:
-        pod_claims = PodClaims(pod=None, ours=claims)  # type: ignore[arg-type] - the search does not look at the pod
+        pod_claims = PodClaims(pod=ANY_POD, ours=claims)
         node = state.nodes[name]
         try:
             self._look_up(state, decider, claims)
