@@ -14,7 +14,7 @@ Only obstacles that come with the fence are reported. A pod that kube-scheduler 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -281,6 +281,11 @@ class Replay:
                 if any(later.ordinary or not later.managed for later in reach[index:]):
                     yield effects.OTHER_DEVICES
 
+    def _of_odd_holders(self, odd: Collection[Claim], users: Mapping[tuple[str, str], Pod]) -> Obstacle:
+        named = {f"pod {_named(users[c.key])}" if c.key in users else f"claim {_named(c)}" for c in odd}
+        held = (one for claim in odd for one in held_labels(claim, self._trial.state.pools))
+        return effects.mixed_holders(named, {one.extractor.name for one in held if not one.value})
+
     def _crowded(self, pods: Collection[Pod]) -> Iterator[Effect]:
         trial = self._trial
         trial.take("ResourceClaim", (claim for claim in self._claims.values() if claim.allocation))
@@ -305,14 +310,7 @@ class Replay:
                 odd = [claim for claim, keys in holders if keys is None or keys != kept]
                 displaced.update(claim.key for claim in odd)
                 if is_mixed and device.device.allow_multiple:
-                    named = {
-                        f"pod {_named(users[c.key])}" if c.key in users else f"claim {_named(c)}" for c in odd
-                    }
-                    held = (one for claim in odd for one in held_labels(claim, trial.state.pools))
-                    obstacle = effects.mixed_holders(
-                        named, {one.extractor.name for one in held if not one.value}
-                    )
-                    yield Effect("device", f"{pool.name}/{device.name}", obstacle)
+                    yield Effect("device", f"{pool.name}/{device.name}", self._of_odd_holders(odd, users))
         for pod in pods if self._namespaces else ():
             displaced.update((pod.meta.namespace, held.claim) for held in self.changed_labels(pod))
         moving = [p for p in pods if any((p.meta.namespace, e.claim) in displaced for e in p.claims)]
