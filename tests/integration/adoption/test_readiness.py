@@ -128,7 +128,7 @@ def test_definitions_without_the_observed_generation(own_control_plane, tmp_path
     kubeconfig = install(site.cluster)
     old = yaml.safe_load((ROOT / "crds/sharingaffinity.dev_sharingaffinitydrivers.yaml").read_text())
     status = old["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"]
-    del status["default"], status["properties"]["observedGeneration"]
+    del status["default"], status["properties"]["observedGeneration"], status["properties"]["keyHistory"]
 
     def observed():
         return (
@@ -146,7 +146,7 @@ def test_definitions_without_the_observed_generation(own_control_plane, tmp_path
     roll_back()
     with running(kubeconfig, *FLAGS):
         eventually("the driver to be ready", lambda: is_ready(site))
-    assert observed() is None
+    assert (observed(), conditions(site)["KeysEffective"]["status"]) == (None, "True")
 
     install(site.cluster)
     eventually("the stored object to get the default", lambda: observed() == 0)

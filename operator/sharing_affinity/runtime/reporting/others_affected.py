@@ -222,6 +222,15 @@ class OthersAffected:
         known, before = (stored.get("status") or {}).get("conditions") or (), history.stored(stored)
         timed = keep_times(conditions, known, format_time(time.time()))
         read = history.with_spec(stored)
-        if (read != before or any(one not in known for one in timed)) and self._leading():
-            status = {"conditions": timed, history.KEY_HISTORY: [one.as_json() for one in read]}
+        is_news = any(one not in known for one in timed)
+        if not (is_news or read != before) or not self._leading():
+            return
+        status = {"conditions": timed, history.KEY_HISTORY: [one.as_json() for one in read]}
+        try:
             await apply_status(self._client, DRIVERS, name, status, uid, FIELD_MANAGER)
+        except (ApiError, NoAnswerError) as error:
+            # The operator may be upgraded before its definitions, and the fence must not wait for them.
+            if history.KEY_HISTORY not in str(error):
+                raise
+            if is_news:
+                await apply_status(self._client, DRIVERS, name, {"conditions": timed}, uid, FIELD_MANAGER)
