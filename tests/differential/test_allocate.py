@@ -24,9 +24,9 @@ from sharing_affinity.api import parse_claim, parse_kubernetes_version, quantity
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine import Applied, Options
 from sharing_affinity.engine.adoption.trial import ANY_POD
-from sharing_affinity.engine.placement.candidates import affinity_problem
+from sharing_affinity.engine.placement.candidates.devices import affinity_problem
+from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import PodClaims
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady

@@ -7,9 +7,9 @@ from sharing_affinity.deprecated.forwarding import Names
 
 _LIMITS = {
     ".allocator.budget": "MAX_ALL_STEPS MAX_STEPS",
-    ".engine.placement.contest": "MAX_COMPARED",
-    ".engine.placement.hand_over": "MAX_ORDINARY ORDINARY_DELAY",
-    ".engine.placement.refusal": "MANY_NODES",
+    ".engine.placement.ranking.contest": "MAX_COMPARED",
+    ".engine.placement.filters.hand_over": "MAX_ORDINARY ORDINARY_DELAY",
+    ".engine.placement.refusals.refusal": "MANY_NODES",
 }
 _TABLE = {
     ".allocator": {".allocator.model": "Chosen", ".deprecated.builder": "Builder KeysOf"},
@@ -44,7 +44,7 @@ _TABLE = {
     },
     ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
     ".engine.placement": {**_LIMITS, ".engine.placement.placer": "Placer DETAIL REPAIR_DELAY"},
-    ".engine.placement.attempt": {".allocator.budget": "MAX_ALL_STEPS MAX_STEPS"},
+    ".engine.placement.filters.attempt": {".allocator.budget": "MAX_ALL_STEPS MAX_STEPS"},
     ".engine.placement.placer": _LIMITS,
     ".engine.published": {".engine.state.pool_cache": "Refreshed"},
     ".engine.releasing": {".engine.releases": "is_own"},

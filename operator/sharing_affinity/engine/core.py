@@ -33,10 +33,10 @@ from sharing_affinity.engine.features.preemption.outlook import describe
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
-from sharing_affinity.engine.placement.hidden import hidden_device
+from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.plain_pods import ranked_nodes
-from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.placement.ranking.plain_pods import ranked_nodes
+from sharing_affinity.engine.placement.refusals.hidden import hidden_device
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import EVALUATION
 from sharing_affinity.engine.releases import Releases

@@ -15,9 +15,9 @@ from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
-from sharing_affinity.engine.placement.corrections import corrected
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
-from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.placement.refusals.corrections import corrected
 from sharing_affinity.engine.queue.pending_pods import FIRST_BACK_OFF, Parking, Turn
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced

@@ -16,9 +16,9 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.marks import GUARD_ENTRY
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.evaluations import catch_up
-from sharing_affinity.engine.placement.corrections import corrected
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
-from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.placement.refusals.corrections import corrected
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.state.pod_groups import group_key

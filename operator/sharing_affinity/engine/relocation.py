@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.evaluations import Steps, at_once, catch_up
-from sharing_affinity.engine.placement.attempt import Attempt, IsExcluded, LiveAttempt
-from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
+from sharing_affinity.engine.placement.filters.attempt import Attempt, IsExcluded, LiveAttempt
+from sharing_affinity.engine.placement.filters.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, surplus, tally
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState

@@ -14,7 +14,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import Engine, Unplaced
-from sharing_affinity.engine.placement.outages import device_of, held_for_ever, with_stuck_holders
+from sharing_affinity.engine.placement.refusals.outages import device_of, held_for_ever, with_stuck_holders
 from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.locks import DeviceId
 

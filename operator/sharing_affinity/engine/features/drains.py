@@ -29,9 +29,9 @@ from sharing_affinity.engine import relocation as planned
 from sharing_affinity.engine.evaluations import Evaluations, at_once, until_ready
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.repacking.repacker import Repacker
-from sharing_affinity.engine.placement.node_choice import best_fitting
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.cluster_state import ClusterState

@@ -31,13 +31,20 @@ from sharing_affinity.api.pod_labels import NO_LABELS
 from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
-from sharing_affinity.engine.placement import bind_order, hand_over, node_choice, refusal
-from sharing_affinity.engine.placement.attempt import Attempt, LiveAttempt
-from sharing_affinity.engine.placement.cordoned import to_uncordon
-from sharing_affinity.engine.placement.lasting import is_lasting
-from sharing_affinity.engine.placement.node_order import Choice, choose
-from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims, labels_to_store
-from sharing_affinity.engine.placement.warmth import starts
+from sharing_affinity.engine.placement.candidates.node_order import Choice, choose
+from sharing_affinity.engine.placement.claims.pod_claims import (
+    Alternative,
+    ClaimReader,
+    PodClaims,
+    labels_to_store,
+)
+from sharing_affinity.engine.placement.filters import bind_order, hand_over
+from sharing_affinity.engine.placement.filters.attempt import Attempt, LiveAttempt
+from sharing_affinity.engine.placement.ranking import node_choice
+from sharing_affinity.engine.placement.ranking.warmth import starts
+from sharing_affinity.engine.placement.refusals import refusal
+from sharing_affinity.engine.placement.refusals.cordoned import to_uncordon
+from sharing_affinity.engine.placement.refusals.lasting import is_lasting
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import View

@@ -10,7 +10,7 @@ from harness.bounds import bounded
 from harness.worlds import World
 
 from sharing_affinity.engine import Reason
-from sharing_affinity.engine.placement import corrections
+from sharing_affinity.engine.placement.refusals import corrections
 from sharing_affinity.engine.queue.pending_pods import LONGEST_BACK_OFF, UNHINTED
 
 GUARDED = 'parameters.?subnetID.orValue("")'

@@ -7,7 +7,7 @@ from harness.worlds import World, devices, nics
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, Reason
-from sharing_affinity.engine.placement import attempt
+from sharing_affinity.engine.placement.filters import attempt
 from sharing_affinity.engine.placement.placer import REPAIR_DELAY
 from sharing_affinity.engine.state.what_if import WhatIf
 

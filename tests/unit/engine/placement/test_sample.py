@@ -6,7 +6,7 @@ import pytest
 from harness import objects as o
 from harness.placements import SHUNNED, ZONE, Zones, prefers_node, prefers_pod, requires_pod, spreads
 
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 
 
 @pytest.fixture

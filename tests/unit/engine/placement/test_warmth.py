@@ -8,7 +8,7 @@ from harness.outages import set_taints, taints
 from harness.placements import HOST, ZONE, prefers_node, spreads
 from harness.warm import Warm
 
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 
 BROKEN = {"key": "example.com/broken", "effect": "NoSchedule"}
 SIZES = [4, 105]

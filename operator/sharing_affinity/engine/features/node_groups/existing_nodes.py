@@ -12,9 +12,9 @@ from functools import partial
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.node_groups.planned_locks import PlannedLocks, clean_among
 from sharing_affinity.engine.features.node_groups.waiting import first_waiting, still_waits
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_order import choose
-from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf

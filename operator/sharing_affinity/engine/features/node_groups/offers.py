@@ -20,7 +20,7 @@ from sharing_affinity.engine.features.node_groups.constraints import (
 from sharing_affinity.engine.features.node_groups.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import INSTANCE_TYPE, Sample, Samples, blank
 from sharing_affinity.engine.features.node_groups.waiting import first_waiting
-from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.domains import ZONE

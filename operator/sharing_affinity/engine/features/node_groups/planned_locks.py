@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.placement.headroom import limit_on
+from sharing_affinity.engine.placement.candidates.headroom import limit_on
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import PodKey

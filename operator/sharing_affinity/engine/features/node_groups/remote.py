@@ -7,8 +7,8 @@ from typing import Final
 
 from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.pod_claims import ClaimReader
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
 _ANY_TIME: Final = float("inf")

@@ -11,9 +11,9 @@ from sharing_affinity.allocator import Abort, NodeError, Problem, Search
 from sharing_affinity.api import Claim, KeyMap, Node, Pod, names
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.features.node_groups.samples import Equipment, Sample, renamed
-from sharing_affinity.engine.placement.candidates import affinity_problem, ordinary_problem
-from sharing_affinity.engine.placement.ordinary import for_resources, tentative_holds
-from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims, shape_of
+from sharing_affinity.engine.placement.candidates.devices import affinity_problem, ordinary_problem
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims, shape_of
+from sharing_affinity.engine.placement.filters.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.engine.placement.pod_claims import likeness
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced

@@ -36,9 +36,9 @@ from sharing_affinity.engine.features.preemption.planner import (
     UnfinishedError,
 )
 from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, device_names, rank
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey

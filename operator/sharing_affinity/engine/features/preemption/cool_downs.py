@@ -20,11 +20,11 @@ from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_choice import best_fitting
-from sharing_affinity.engine.placement.node_order import choose
-from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View

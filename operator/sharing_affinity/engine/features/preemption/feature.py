@@ -17,9 +17,9 @@ from sharing_affinity.engine.features.preemption.planner import NODES, Planner, 
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
 from sharing_affinity.engine.hints import plan_ended
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, LockPreemption, Review, Unplaced
 from sharing_affinity.engine.workloads.job_owners import job_of

@@ -31,7 +31,7 @@ from sharing_affinity.engine.features.preemption import unbound
 from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
 from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
 from sharing_affinity.engine.features.preemption.unbound import Room
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.reservations.table import Reservation

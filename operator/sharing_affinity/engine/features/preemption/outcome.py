@@ -17,10 +17,10 @@ from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine.evaluations import catch_up
 from sharing_affinity.engine.features.preemption.holders import Holder, claims_of, holders_of, is_doomed
 from sharing_affinity.engine.features.preemption.plans import Plan
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.stuck import is_stuck, stuck_users

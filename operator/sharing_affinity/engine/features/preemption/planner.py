@@ -25,8 +25,8 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Allowance, Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of, without
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Move
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires

@@ -50,7 +50,7 @@ from sharing_affinity.engine.features.preemption.holders import (
 from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of, note
 from sharing_affinity.engine.features.preemption.outlook import budget_against
 from sharing_affinity.engine.features.preemption.plans import Plan
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.state.cluster_state import ClusterState

@@ -12,8 +12,8 @@ from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of, without
 from sharing_affinity.engine.features.preemption.plans import Plan, rank
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId

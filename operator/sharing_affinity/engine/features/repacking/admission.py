@@ -24,7 +24,7 @@ from sharing_affinity.engine.features.repacking.coming_room import is_room_comin
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.reader import RECENT

@@ -8,7 +8,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck

@@ -21,7 +21,7 @@ from sharing_affinity.engine.features.repacking.coming_room import is_room_comin
 from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.features.repacking.plans import RepackPlan
 from sharing_affinity.engine.features.repacking.repacker import Repacker
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Mover, mover_of
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.state.device_index import NotReady

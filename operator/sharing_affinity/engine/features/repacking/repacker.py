@@ -33,14 +33,14 @@ from sharing_affinity.engine.features.preemption.outcome import Outcome, devices
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.features.repacking.past_moves import PastMoves
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
-from sharing_affinity.engine.placement import packing
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.sample import ALL_NODES
-from sharing_affinity.engine.placement.scores import Scorer
-from sharing_affinity.engine.placement.thrift import is_affordable
+from sharing_affinity.engine.placement.ranking import packing
+from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
+from sharing_affinity.engine.placement.ranking.scores import Scorer
+from sharing_affinity.engine.placement.ranking.thrift import is_affordable
 from sharing_affinity.engine.relocation import (
     Lock,
     Move,

@@ -14,8 +14,8 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.rollouts.course import Rollout
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.pod_claims import likeness
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf

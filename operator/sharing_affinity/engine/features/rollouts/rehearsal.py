@@ -18,13 +18,13 @@ from sharing_affinity.api.storage import NO_STORAGE
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned, tolerating_cordons
 from sharing_affinity.engine.features.rollouts.course import Rollout
-from sharing_affinity.engine.placement import node_choice
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.candidates import affinity_problem, matching_devices
-from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.node_order import choose, is_local
-from sharing_affinity.engine.placement.ordinary import tentative_holds
+from sharing_affinity.engine.placement.candidates.devices import affinity_problem, matching_devices
+from sharing_affinity.engine.placement.candidates.node_order import choose, is_local
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.ranking import node_choice
+from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.relocation import Move, Mover, Relocation
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires

@@ -20,14 +20,14 @@ from sharing_affinity.allocator import Abort
 from sharing_affinity.allocator.model import alternatives_of
 from sharing_affinity.api import Node
 from sharing_affinity.api.keys import some
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.avoidance import Avoidance, is_to_avoid
-from sharing_affinity.engine.placement.contest import Contest, Winner
-from sharing_affinity.engine.placement.node_order import Choice, ordered
-from sharing_affinity.engine.placement.sample import ALL_NODES, Sample
-from sharing_affinity.engine.placement.scores import Scorer
-from sharing_affinity.engine.placement.thrift import is_affordable, thrifty
-from sharing_affinity.engine.placement.warmth import Cost
+from sharing_affinity.engine.placement.candidates.node_order import Choice, ordered
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.avoidance import Avoidance, is_to_avoid
+from sharing_affinity.engine.placement.ranking.contest import Contest, Winner
+from sharing_affinity.engine.placement.ranking.sample import ALL_NODES, Sample
+from sharing_affinity.engine.placement.ranking.scores import Scorer
+from sharing_affinity.engine.placement.ranking.thrift import is_affordable, thrifty
+from sharing_affinity.engine.placement.ranking.warmth import Cost
 from sharing_affinity.engine.types import NodeScore, Ranking, Waste
 from sharing_affinity.nodes.preemption import Victims
 

@@ -11,11 +11,11 @@ from sharing_affinity.allocator.budget import Budget
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
-from sharing_affinity.engine.placement import ordinary
-from sharing_affinity.engine.placement.candidates import affinity_problem, has_spare_devices
-from sharing_affinity.engine.placement.diagnosis import judge_node
-from sharing_affinity.engine.placement.headroom import headroom_of
-from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.placement.candidates.devices import affinity_problem, has_spare_devices
+from sharing_affinity.engine.placement.candidates.headroom import headroom_of
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.placement.filters import ordinary
+from sharing_affinity.engine.placement.filters.diagnosis import judge_node
 from sharing_affinity.engine.reservations.view import Override, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf

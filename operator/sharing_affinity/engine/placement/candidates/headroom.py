@@ -21,7 +21,7 @@ from sharing_affinity.allocator.new_locks import fewest_new_locks
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.placement.pod_claims import PodClaims
+from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.queue.pending_pods import UNHINTED
 from sharing_affinity.engine.reservations.exemptions import is_out_of_service
 from sharing_affinity.engine.reservations.view import View

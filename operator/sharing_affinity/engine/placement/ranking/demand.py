@@ -15,8 +15,8 @@ from typing import Final
 
 from sharing_affinity.allocator import Candidate, Solution, capacity
 from sharing_affinity.api import Node, Pod, RequestSpec
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.packing import newly_locked
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.packing import newly_locked
 from sharing_affinity.engine.state.device_index import Matches
 from sharing_affinity.engine.state.wishes import Reach, Setting
 from sharing_affinity.nodes import static_reason

@@ -20,13 +20,13 @@ from functools import cache
 
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import alternatives_of
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.avoidance import is_to_avoid
-from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.demand import Demand
-from sharing_affinity.engine.placement.headroom import Headroom
-from sharing_affinity.engine.placement.node_lists import Narrowed, Tier
-from sharing_affinity.engine.placement.node_order import Choice, Supply
+from sharing_affinity.engine.placement.candidates.headroom import Headroom
+from sharing_affinity.engine.placement.candidates.node_lists import Narrowed, Tier
+from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.avoidance import is_to_avoid
+from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.placement.ranking.demand import Demand
 from sharing_affinity.locks import DeviceId
 
 Best = Callable[[Attempt, Choice], Winner | None]

@@ -17,8 +17,8 @@ from sharing_affinity.allocator.model import Requests
 from sharing_affinity.api import Claim, DeviceClass, Node, RequestSpec
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.lenient import lenient_device
-from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
-from sharing_affinity.engine.placement.reserve import keeps_clean
+from sharing_affinity.engine.placement.candidates.reserve import keeps_clean
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.pools import Pool, PoolState, for_scheduler

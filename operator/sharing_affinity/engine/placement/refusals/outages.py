@@ -15,7 +15,7 @@ from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.stuck import Stuck, stuck_on, suspect_devices

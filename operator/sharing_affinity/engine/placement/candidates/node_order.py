@@ -20,9 +20,9 @@ from sharing_affinity.allocator.sieve import Sieve, Wish
 from sharing_affinity.api import Claim, Device, KeyMap, Node, Pod, ResourceSlice
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
-from sharing_affinity.engine.placement.headroom import limit_on
-from sharing_affinity.engine.placement.node_lists import Fitting, Names, Narrowed, Tier
-from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.candidates.headroom import limit_on
+from sharing_affinity.engine.placement.candidates.node_lists import Fitting, Names, Narrowed, Tier
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches
 from sharing_affinity.engine.state.node_index import has_room, with_preferred

@@ -21,11 +21,11 @@ from zlib import crc32
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.selectors import Term
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_lists import Tier, listed, rotated
-from sharing_affinity.engine.placement.node_order import Choice, Supply, ordered, setbacks
-from sharing_affinity.engine.placement.pod_claims import Alternative
-from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.engine.placement.candidates.node_lists import Tier, listed, rotated
+from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply, ordered, setbacks
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.scores import Scorer
 from sharing_affinity.engine.state.scarcity import Pressures
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 from sharing_affinity.nodes.fit import untolerated

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from math import inf
 
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.pod_claims import ClaimReader, PodClaims
-from sharing_affinity.engine.placement.scores import Scorer
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.scores import Scorer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey

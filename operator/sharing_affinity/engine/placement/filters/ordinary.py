@@ -19,7 +19,7 @@ from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.api.extended_resources import claim_for_resource
 from sharing_affinity.api.lenient import lenient_claim
-from sharing_affinity.engine.placement.candidates import ordinary_problem
+from sharing_affinity.engine.placement.candidates.devices import ordinary_problem
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.locks import DeviceId, Hold

@@ -13,7 +13,7 @@ from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.types import NotServed, PodKey, Reason
 from sharing_affinity.nodes import namespaces_around
 

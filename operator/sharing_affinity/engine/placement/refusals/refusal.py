@@ -8,10 +8,10 @@ from typing import Final
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
-from sharing_affinity.engine.placement import outages
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_order import Choice
-from sharing_affinity.engine.placement.pod_claims import Alternative
+from sharing_affinity.engine.placement.candidates.node_order import Choice
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.refusals import outages
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Diagnosis, Reason, Unplaced
 from sharing_affinity.extraction import Extracted

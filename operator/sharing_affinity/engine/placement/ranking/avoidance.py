@@ -15,10 +15,10 @@ from typing import Final, cast
 
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import Chosen
-from sharing_affinity.engine.placement import packing
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.node_order import Choice, Supply
+from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking import packing
+from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.node_index import is_used_up
 from sharing_affinity.locks import LockState

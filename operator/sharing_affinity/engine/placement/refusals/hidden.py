@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine.placement.attempt import Attempt, LiveAttempt
-from sharing_affinity.engine.placement.contest import Winner
-from sharing_affinity.engine.placement.node_choice import best_fitting
-from sharing_affinity.engine.placement.node_order import choose
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.filters.attempt import Attempt, LiveAttempt
+from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.nodes.domains import HOSTNAME
 from sharing_affinity.nodes.fit import selects
 

@@ -25,12 +25,12 @@ from sharing_affinity.allocator import Solution
 from sharing_affinity.api import KeyMap, Node, RequestSpec
 from sharing_affinity.api.last_settings import setting_of
 from sharing_affinity.api.taints import Taint
-from sharing_affinity.engine.placement import waste
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_order import Supply, reaching
-from sharing_affinity.engine.placement.packing import newly_locked
-from sharing_affinity.engine.placement.pod_claims import Alternative
-from sharing_affinity.engine.placement.room import Room
+from sharing_affinity.engine.placement.candidates.node_order import Supply, reaching
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking import waste
+from sharing_affinity.engine.placement.ranking.packing import newly_locked
+from sharing_affinity.engine.placement.ranking.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.large_pods import ALL
 from sharing_affinity.engine.state.scarcity import Pressures

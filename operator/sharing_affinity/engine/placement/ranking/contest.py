@@ -15,15 +15,15 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import Solution, preference
 from sharing_affinity.api import Claim, Node
-from sharing_affinity.engine.placement import packing
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.demand import Demand
-from sharing_affinity.engine.placement.node_order import Supply
-from sharing_affinity.engine.placement.pod_claims import Alternative
-from sharing_affinity.engine.placement.sample import ALL_NODES
-from sharing_affinity.engine.placement.scores import Scorer, Table
-from sharing_affinity.engine.placement.warmth import NOTHING, Cost, Warmth, starts, warmth_of
-from sharing_affinity.engine.placement.waste import Gauge, is_unlimited
+from sharing_affinity.engine.placement.candidates.node_order import Supply
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking import packing
+from sharing_affinity.engine.placement.ranking.demand import Demand
+from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
+from sharing_affinity.engine.placement.ranking.scores import Scorer, Table
+from sharing_affinity.engine.placement.ranking.warmth import NOTHING, Cost, Warmth, starts, warmth_of
+from sharing_affinity.engine.placement.ranking.waste import Gauge, is_unlimited
 from sharing_affinity.engine.types import NodeScore, PodKey, Waste
 from sharing_affinity.nodes import static_reason
 

@@ -21,8 +21,8 @@ from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Findin
 from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.api.slices import Capacity
 from sharing_affinity.api.unread import unread
-from sharing_affinity.engine.placement.headroom import limit_on
-from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.candidates.headroom import limit_on
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.types import Decision, DeviceVerdict, PodKey, Unplaced

@@ -20,8 +20,8 @@ from typing import Final
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.placement.reserve import keeps_clean
-from sharing_affinity.engine.placement.scores import Table
+from sharing_affinity.engine.placement.candidates.reserve import keeps_clean
+from sharing_affinity.engine.placement.ranking.scores import Table
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
 _STATED: Final = ("TaintToleration", "NodeAffinity", "InterPodAffinity", "DynamicResources")

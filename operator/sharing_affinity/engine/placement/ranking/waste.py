@@ -22,9 +22,9 @@ from sharing_affinity.allocator import capacity
 from sharing_affinity.allocator.capacity import DEVICE
 from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Node
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.node_order import Supply, is_local
-from sharing_affinity.engine.placement.pod_claims import Alternative
+from sharing_affinity.engine.placement.candidates.node_order import Supply, is_local
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.fill import Devices, NodeType
 from sharing_affinity.engine.state.node_index import Place
 from sharing_affinity.engine.types import Waste

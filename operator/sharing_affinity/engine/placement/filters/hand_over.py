@@ -13,8 +13,8 @@ from typing import Final
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine.placement.attempt import Attempt
-from sharing_affinity.engine.placement.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
+from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.node_index import is_used_up
 

@@ -8,8 +8,8 @@ from typing import Final
 from sharing_affinity.api import Node
 from sharing_affinity.api.affinity import Spread
 from sharing_affinity.api.selectors import LabelSelector
-from sharing_affinity.engine.placement import waste
-from sharing_affinity.engine.placement.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking import waste
 from sharing_affinity.nodes import scores
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE, Topology
 from sharing_affinity.nodes.scores import WEIGHTS, Attraction

@@ -20,7 +20,7 @@ from sharing_affinity.api.pod_labels import MAX_CONFIGS
 from sharing_affinity.api.spelling import meant
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.placement.lasting import are_held_for_good
+from sharing_affinity.engine.placement.refusals.lasting import are_held_for_good
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState

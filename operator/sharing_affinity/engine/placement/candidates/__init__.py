@@ -1,0 +1,1 @@
+"""Phase 2: find the nodes and devices that may serve the claims, from indexes."""

@@ -1,0 +1,1 @@
+"""Phase 1: read the ResourceClaims of a pod, and their affinity keys."""

@@ -1,0 +1,1 @@
+"""Phase 4: rank the feasible nodes, and choose one."""
