@@ -8,7 +8,8 @@ from sharing_affinity.deprecated.forwarding import Names
 _LIMITS = {
     ".allocator.budget": "MAX_ALL_STEPS MAX_STEPS",
     ".engine.placement.ranking.contest": "MAX_COMPARED",
-    ".engine.placement.filters.hand_over": "MAX_ORDINARY ORDINARY_DELAY",
+    ".engine.placement.filters.hand_over": "MAX_ORDINARY",
+    ".engine.durations": "ORDINARY_DELAY=HAND_OVER_RECHECK REPAIR_DELAY=BOUND_POD_REPAIR_DELAY",
     ".engine.placement.refusals.refusal": "MANY_NODES",
 }
 _TABLE = {
@@ -43,7 +44,7 @@ _TABLE = {
         ".engine.state.device_index": "Signature AT_ONCE TooManySignatures signature Matches",
     },
     ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
-    ".engine.placement": {**_LIMITS, ".engine.placement.placer": "Placer DETAIL REPAIR_DELAY"},
+    ".engine.placement": {**_LIMITS, ".engine.placement.placer": "Placer DETAIL"},
     ".engine.placement.filters.attempt": {".allocator.budget": "MAX_ALL_STEPS MAX_STEPS"},
     ".engine.placement.placer": _LIMITS,
     ".engine.published": {".engine.state.pool_cache": "Refreshed"},

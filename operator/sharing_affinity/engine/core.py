@@ -17,7 +17,7 @@ from typing import Any
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine import audit
+from sharing_affinity.engine import audit, durations
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.cycle import SchedulingCycle, found_no_node
 from sharing_affinity.engine.evaluations import Evaluations, at_once, final_answer
@@ -38,7 +38,6 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.ranking.plain_pods import ranked_nodes
 from sharing_affinity.engine.placement.refusals.hidden import hidden_device
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
-from sharing_affinity.engine.queue.pending_pods import EVALUATION
 from sharing_affinity.engine.releases import Releases
 from sharing_affinity.engine.reports import capacity, limit_use, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
@@ -167,7 +166,10 @@ class Engine:
         """
         if self._state.device_index.busy:
             self._note(Changes(self._state.device_index.nearly_done()))
-        if self._state.holders.unextracted and now < self._state.pending.leading_since + EVALUATION:
+        if (
+            self._state.holders.unextracted
+            and now < self._state.pending.leading_since + durations.TAKEOVER_CEL_WAIT
+        ):
             return ()  # the first pods would be refused for locks that are known in a moment
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:

@@ -13,20 +13,19 @@ from typing import Final, TypeGuard
 
 from sharing_affinity.api.controllers import workload_of
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.refusals.corrections import corrected
-from sharing_affinity.engine.queue.pending_pods import FIRST_BACK_OFF, Parking, Turn
+from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced
 
 Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
 _PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
 _ABOUT_DEVICES: Final = (Cause.NO_GROUP_DEVICE, Cause.WITHDRAWN)
-_BIND_BACK_OFF: Final = 0.002
-"""Replicas that spread wait for the binds of each round, and each bind but the last wakes them in vain."""
 
 
 def found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
@@ -93,9 +92,9 @@ class SchedulingCycle:
             # A finding about one pod or its claims does not apply to equal pods.
             shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
             shared |= decision.finding is not None and decision.finding.cause in _ABOUT_DEVICES
-            back_off = FIRST_BACK_OFF
+            back_off = durations.INITIAL_POD_BACKOFF
             if decision.finding == Cause.EARLIER_BINDS():
-                passing, shared, back_off = False, True, _BIND_BACK_OFF
+                passing, shared, back_off = False, True, durations.BIND_WAIT_BACKOFF
             common = decision
             if found_no_node(decision):
                 common = replace(decision, outlook=None)

@@ -30,21 +30,13 @@ from typing import Final
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.marks import GUARD
-from sharing_affinity.engine import hints
+from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.state.versions import older
 from sharing_affinity.engine.types import FollowUp, Placed, Step
 
-WAKE_DELAY: Final = 0.1
-"""Seconds that kube-scheduler gets to see an allocation before the pod is woken."""
 MAX_WAKES: Final = 6
-GUARD_TIME: Final = 15.0
-"""Seconds that a guard stays without a nomination. kube-scheduler's longest back-off is 10 seconds."""
-PROOF_DELAY: Final = 0.5
-"""Seconds after which kube-scheduler has normally written the refusal that follows a change of a claim."""
-FIRST_PAUSE: Final = 1.0
-"""Seconds until a step that is still needed is repeated. Doubles up to 64-fold."""
 
 _Needed = Iterator[tuple[FollowUp, float]]
 """Steps, each with the seconds for which it has to be needed before it is taken."""
@@ -75,7 +67,7 @@ class FollowUps:
                 found.append(step)
                 if step.cleared and step.step is not Step.CHECK and not times:
                     self._allow_same_node(step, now)
-                due, times = now + FIRST_PAUSE * 2 ** min(times, 6), times + 1
+                due, times = now + durations.INITIAL_FOLLOW_UP_BACKOFF * 2 ** min(times, 6), times + 1
             self._tries[key] = (due, times)
         return tuple(found)
 
@@ -108,12 +100,12 @@ class FollowUps:
             # Only preemption can change the answer. Its victims may have come after the decision.
             beside = state.usage.load(state.pinned_node(pod)).pods.values()
             if any(GUARD in c.reserved_for for c in claims) or any(p.priority < pod.priority for p in beside):
-                yield _on(pod, _way_to_wake(pod)), WAKE_DELAY
+                yield _on(pod, _way_to_wake(pod)), durations.SCHEDULER_WAKE_DELAY
 
     def _marks(self) -> _Needed:
         for key in self._state.marked:
             # The request that set the mark is normally followed by one that removes it.
-            yield _on(self._state.pods[key], Step.UNMARK), FIRST_PAUSE
+            yield _on(self._state.pods[key], Step.UNMARK), durations.INITIAL_FOLLOW_UP_BACKOFF
 
     def _guards(self, now: float) -> _Needed:
         state = self._state
@@ -131,9 +123,9 @@ class FollowUps:
             elif any(pod.nominated_node or group_key(pod) in writing for pod in pods):
                 continue
             elif all(map(_cannot_use, pods)):
-                yield _on(claim, Step.UNGUARD), PROOF_DELAY
+                yield _on(claim, Step.UNGUARD), durations.SCHEDULER_REFUSAL_DELAY
             elif not (guards_all and any(_keeps_guard(state, pod, claim) for pod in pods)):
-                yield _on(claim, Step.UNGUARD), GUARD_TIME
+                yield _on(claim, Step.UNGUARD), durations.GUARD_WITHOUT_NOMINATION
 
     def _moves(self, now: float) -> _Needed:
         state = self._state
@@ -148,7 +140,10 @@ class FollowUps:
             if pod.refusal.unallocated:
                 yield _on(pod, Step.CHECK, claims[0].meta.name, cleared.version), 0.0
             else:
-                yield _on(pod, _way_to_wake(pod), claims[0].meta.name, cleared.version), PROOF_DELAY
+                yield (
+                    _on(pod, _way_to_wake(pod), claims[0].meta.name, cleared.version),
+                    durations.SCHEDULER_REFUSAL_DELAY,
+                )
 
     def _may_move(self, pod: Pod, claim: Claim) -> bool:
         """Whether a refusal for an unallocated claim proves that no bind to the old node can follow.

@@ -200,7 +200,7 @@ class Excluded:
 
 
 class Waste(NamedTuple):
-    """What a pod wastes on a node, in devices: see `placement/ranking/waste.py`. ``free`` is what it leaves there."""
+    """What a pod wastes on a node, in devices: see `ranking/waste.py`. ``free`` is what it leaves there."""
 
     stranded: float = 0
     rest: float = 0

@@ -5,8 +5,8 @@ from harness import objects as o
 from harness.worlds import nics
 
 from sharing_affinity.api.marks import GUARD_ENTRY, WAKING_NODE, guard_for
-from sharing_affinity.engine import Placed
-from sharing_affinity.engine.follow_ups import GUARD_TIME, MAX_WAKES
+from sharing_affinity.engine import Placed, durations
+from sharing_affinity.engine.follow_ups import MAX_WAKES
 from sharing_affinity.engine.types import Step
 
 NONE = "0/2 nodes are available: "
@@ -100,7 +100,7 @@ def test_a_guard_stays_while_the_pod_is_nominated(consumers):
     refuse(w, FULL)
     assert steps(w, 300) == []
     edit(w, "Pod", nominatedNodeName="")
-    assert Step.UNGUARD not in steps(w, GUARD_TIME)
+    assert Step.UNGUARD not in steps(w, durations.GUARD_WITHOUT_NOMINATION)
     assert Step.UNGUARD in steps(w)
 
 

@@ -29,7 +29,7 @@ from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import without, without_namespace
 from sharing_affinity.api.pod_labels import NO_LABELS
 from sharing_affinity.api.reader import format_time
-from sharing_affinity.engine import hints
+from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement.candidates.node_order import Choice, choose
 from sharing_affinity.engine.placement.claims.pod_claims import (
@@ -66,9 +66,6 @@ from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.pools import Pool
 
 T = TypeVar("T")
-REPAIR_DELAY: Final = 5.0
-"""Seconds until a claim of a bound pod gets a new allocation. The end of the pod may be observed later than
-that of its allocation."""
 DETAIL: Final = 32
 """Maximum number of nodes without room to examine for the diagnosis."""
 
@@ -309,7 +306,7 @@ class Placer:
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
         """A claim of a bound pod lost its allocation: allocate on the node of the pod."""
         state, pod, now = self._state, attempt.pod, attempt.now
-        due = state.bare.get(pod.key, now) + REPAIR_DELAY
+        due = state.bare.get(pod.key, now) + durations.BOUND_POD_REPAIR_DELAY
         if now < due:
             return Unplaced(Reason.WAITING, retry_at=due)
         node = state.nodes.get(pod.node_name)
@@ -349,7 +346,7 @@ class Placer:
 
     def _leave(self, pod_claims: PodClaims, now: float, awaited: Hints) -> NotServed:
         finding = self.reader.unfenced(pod_claims.ours) or Cause.ORDINARY_DEVICES_FREE()
-        return NotServed(Reason.NOT_OURS, finding, awaited, now + hand_over.ORDINARY_DELAY)
+        return NotServed(Reason.NOT_OURS, finding, awaited, now + durations.HAND_OVER_RECHECK)
 
     def _placement(
         self, pod_claims: PodClaims, solution: Solution, node: Node, now: float, new_uuid: Callable[[], str]

@@ -12,13 +12,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.types import Options, PodKey
-
-BRIEF: Final = 1.0
-"""Seconds of the first exclusion after a failed binding condition. Enough to move to another node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +73,7 @@ class NodeBackoff:
         mine = self._exclusions.setdefault((pod.key, pod.meta.uid), {})
         times = mine[node].times + 1 if node in mine else 1
         usual = self._options.exclusion
-        first = min(BRIEF, usual) if briefly else usual
+        first = min(durations.BINDING_FAILURE_EXCLUSION, usual) if briefly else usual
         mine[node] = Exclusion(node, now + min(first * 2 ** min(times - 1, 16), 16 * usual), times)
 
     def allow(self, pod: Pod, node: str, now: float) -> None:

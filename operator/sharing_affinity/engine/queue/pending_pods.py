@@ -42,23 +42,12 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
 
-FIRST_BACK_OFF: Final = 0.05
-LONGEST_BACK_OFF: Final = 10.0
-CALM: Final = 30.0
-"""Seconds without a refusal after which the back-off starts again."""
-UNHINTED: Final = 300.0
-"""Seconds after which a group is tried without a hint."""
 SHARE: Final = 4
 """If new and woken pods wait, each kind gets at least one of this many turns."""
-HEAD_START: Final = 0.5
-"""Seconds for which the pods that a new leader finds are tried strictly in order."""
-BY_PRIORITY: Final = 5.0
-"""Seconds for which no pod of lower priority overtakes them."""
-EVALUATION: Final = 1.0
-"""The most seconds for which the evaluations of one of them hold up other pods."""
 
 Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
@@ -84,7 +73,7 @@ class Parking(NamedTuple):
     answer: Unplaced | NotServed | None = None
     retry_at: float | None = None
     patient: bool = True
-    first_back_off: float = FIRST_BACK_OFF
+    first_back_off: float = durations.INITIAL_POD_BACKOFF
 
 
 class _Stage(Enum):
@@ -140,7 +129,9 @@ class _Group:
             return False
         self.told = text
         self.times_told += 1
-        self.told_until = now + min(UNHINTED / 2, LONGEST_BACK_OFF * 2 ** min(self.times_told - 1, 10))
+        self.told_until = now + min(
+            durations.MAX_IN_UNSCHEDULABLE / 2, durations.MAX_POD_BACKOFF * 2 ** min(self.times_told - 1, 10)
+        )
         return True
 
 
@@ -254,9 +245,17 @@ class PendingPods:
             return Turn(ready.order[0][2], ready.unhinted)
         assert new is not None
         self._newcomers_turn = not self._newcomers_turn
-        if self._backlog and self._newcomers_turn and now >= self.leading_since + HEAD_START:
+        if (
+            self._backlog
+            and self._newcomers_turn
+            and now >= self.leading_since + durations.TAKEOVER_STRICT_ORDER
+        ):
             newcomer = self._first_new(self._newcomers) or new
-            new = newcomer if newcomer[0] == new[0] or now >= self.leading_since + BY_PRIORITY else new
+            new = (
+                newcomer
+                if newcomer[0] == new[0] or now >= self.leading_since + durations.TAKEOVER_PRIORITY_ORDER
+                else new
+            )
         del self._new[new[2]]
         return Turn(new[2])
 
@@ -319,7 +318,12 @@ class PendingPods:
             self._backlog.discard(key)
         is_further = self._evaluating is None or self._evaluating[0] != key
         if key in self._backlog and is_further and _awaits_evaluation(parking.answer):
-            self._evaluating = key, min(now + EVALUATION, self.leading_since + BY_PRIORITY)
+            self._evaluating = (
+                key,
+                min(
+                    now + durations.TAKEOVER_CEL_WAIT, self.leading_since + durations.TAKEOVER_PRIORITY_ORDER
+                ),
+            )
         group = self._groups.get(parking.likeness)
         if group is None:
             group = self._groups[parking.likeness] = _Group(parking)
@@ -353,7 +357,7 @@ class PendingPods:
         """Delay a pod, and let other pods overtake until it has been tried again."""
         if (group := self._group_of.get(key)) is not None:
             group.yields = True
-            group.not_before += LONGEST_BACK_OFF
+            group.not_before += durations.MAX_POD_BACKOFF
 
     def advance(self, keys: Iterable[PodKey]) -> None:
         """Wake the youngest refused one of these pods. Until its next answer, rule 11 holds for it."""
@@ -417,18 +421,18 @@ class PendingPods:
     def _answer(self, group: _Group, parking: Parking, now: float) -> None:
         self._forget_hints(group)
         if now >= group.amounts_until:
-            group.amounts_until = now + UNHINTED
+            group.amounts_until = now + durations.MAX_IN_UNSCHEDULABLE
         lacked_node = group.lacks_node
         group.parking, group.stage, group.unhinted, group.yields = parking, _Stage.PARKED, False, False
         group.advanced = False
         self.revision += lacked_node != group.lacks_node
-        group.attempts = group.attempts + 1 if now - group.refused_at < CALM else 1
+        group.attempts = group.attempts + 1 if now - group.refused_at < durations.POD_BACKOFF_RESET else 1
         group.refused_at = now
-        pause = min(LONGEST_BACK_OFF, parking.first_back_off * 2 ** min(group.attempts - 1, 10))
+        pause = min(durations.MAX_POD_BACKOFF, parking.first_back_off * 2 ** min(group.attempts - 1, 10))
         group.not_before = now + pause if parking.patient else now
         for hint in parking.hints:
             self._by_hint.setdefault(hint, {})[group] = None
-        group.due = now + UNHINTED
+        group.due = now + durations.MAX_IN_UNSCHEDULABLE
         if parking.retry_at is not None:
             group.due = min(group.due, max(parking.retry_at, group.not_before))
         self._push(self._timers, group.due, group)

@@ -17,21 +17,19 @@ from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
 from math import inf
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from sharing_affinity.allocator import Candidate, Problem, capacity
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.reservations.exemptions import Exemption
 from sharing_affinity.engine.reservations.table import Place, Reservation, Table
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId, Hold, derive
-
-RECHECK: Final = 1.0
-"""Seconds until a pod is tried again if a reservation that ends without an event has kept it out."""
 
 Override = Callable[[Reservation], object]
 
@@ -69,7 +67,7 @@ class View:
 
     def _is_in_the_way(self, reservation: Reservation) -> bool:
         if (applies := self._applies(reservation)) and expires(reservation):
-            self.retry_at = self.now + RECHECK
+            self.retry_at = self.now + durations.RESERVATION_RECHECK
         return applies
 
     @cached_property

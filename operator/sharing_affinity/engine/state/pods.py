@@ -16,7 +16,7 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.extended_resources import implicit_name
 from sharing_affinity.api.pods import with_parts_of
-from sharing_affinity.engine import hints
+from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.queue.node_backoff import NodeBackoff
 from sharing_affinity.engine.queue.pending_pods import PendingPods
@@ -26,9 +26,6 @@ from sharing_affinity.engine.state.wishes import Wishes
 from sharing_affinity.engine.types import Changes, Options, PodKey
 from sharing_affinity.nodes import Usage, static_reason
 from sharing_affinity.nodes.callbacks import weakly
-
-BEHIND: Final = 1.0
-"""Seconds in the queue of kube-scheduler from which it counts as behind."""
 
 
 class PodTracker:
@@ -137,7 +134,7 @@ class PodTracker:
         return not held_back and pod.scheduler in self._scheduler_names
 
     def is_scheduler_behind(self, now: float) -> bool:
-        return now >= next(iter(self._queued.values()), now) + BEHIND
+        return now >= next(iter(self._queued.values()), now) + durations.SCHEDULER_BEHIND
 
     def _without_marks(self, pod: Pod) -> Pod:
         named = pod.nominated_node == marks.WAKING_NODE

@@ -13,10 +13,8 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import VERSIONS, Controller, Ref, controller_of
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine.workloads.owners import RETRY
+from sharing_affinity.engine import durations
 
-MEMORY: Final = 900.0
-"""Seconds for which a namespace is remembered. Each refused pod is tried again sooner."""
 _NO_OWNERS: Final = (*VERSIONS, "CronJob", "Node", "Pod")
 
 Read = Callable[[Ref, float], tuple[Controller | None, bool]]
@@ -48,7 +46,9 @@ class JobOwners:
             return JobOwner(_owner(view))
         # An earlier read may have seen another Job of this name, or none. Timestamps have whole seconds.
         created = min((parse_time(pod.meta.created) or -inf) + 1, now)
-        view, is_awaited = self._read(job, created if job in self._views else max(created, now - RETRY))
+        view, is_awaited = self._read(
+            job, created if job in self._views else max(created, now - durations.WORKLOAD_READ_RETRY)
+        )
         return JobOwner(None if is_awaited else _owner(view), is_awaited)
 
     def likeness(self, pod: Pod) -> Ref | None:
@@ -60,7 +60,9 @@ class JobOwners:
     def found(self, views: Iterable[object], now: float) -> bool:
         """Follow objects that were read. Returns whether a Job with such a controller is among them."""
         seen = {owner.namespace for view in views if (owner := _owner(view))}
-        kept = {name: time for name, time in self.namespaces.items() if time >= now - MEMORY}
+        kept = {
+            name: time for name, time in self.namespaces.items() if time >= now - durations.JOB_OWNER_MEMORY
+        }
         self.discovered |= seen - kept.keys()
         self.namespaces = kept | dict.fromkeys(seen, now)
         return bool(seen)

@@ -29,6 +29,7 @@ from sharing_affinity.api.controllers import (
     workload_of,
 )
 from sharing_affinity.api.extended_resources import shape_of
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.job_owners import JobOwners
 from sharing_affinity.engine.workloads.owners import Owners
@@ -36,8 +37,6 @@ from sharing_affinity.engine.workloads.owners import Owners
 KINDS: Final = (*VERSIONS, TEMPLATE)
 BY_UID: Final = "*"
 """The kind of a `Ref` that has a UID as its name. To find that controller takes lists, so it is done once."""
-KEPT: Final = 120.0
-"""Seconds after which an object is forgotten, unless it was read again."""
 
 _SERVICES: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationController/")
 _NO_WORKLOADS: Final = ("Node/", "Pod/")
@@ -177,7 +176,9 @@ class WorkloadObjects:
     def note(self, answers: Answers, asked_at: float) -> None:
         """Take the answers to requests that were sent after ``asked_at``."""
         self.revision += 1
-        for ref in [ref for ref, (at, _) in self._reads.items() if at < asked_at - KEPT]:
+        for ref in [
+            ref for ref, (at, _) in self._reads.items() if at < asked_at - durations.WORKLOAD_READ_EXPIRY
+        ]:
             del self._reads[ref]
             self.views.pop(ref, None)
         for ref in (*answers.found, *answers.failed):

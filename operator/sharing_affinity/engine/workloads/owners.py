@@ -16,10 +16,9 @@ from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import TEMPLATE_HASH, Controller, Ref, top_of
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.types import PodKey
 
-RETRY: Final = 30.0
-"""Seconds after which a read that has failed may be repeated."""
 _FOLLOWED: Final = ("ReplicaSet", "ReplicationController", "StatefulSet")
 _LONGEST: Final = 8
 """The most links of a chain. Owners may form a cycle."""
@@ -96,7 +95,7 @@ class Owners:
             del self.wanted[ref]
             if statuses[ref] not in _FINAL and ref.kind in _FOLLOWED:
                 self._failed.add(ref)
-                self._retry_at = min(self._retry_at, now + RETRY)
+                self._retry_at = min(self._retry_at, now + durations.WORKLOAD_READ_RETRY)
 
     def _extend(self, chain: _Chain, view_of: Callable[[Ref], object]) -> None:
         while chain.links < _LONGEST and ((ref := chain.last).kind in _FOLLOWED or ref.kind == "Pod"):

@@ -30,8 +30,6 @@ from sharing_affinity.engine.workloads.held_labels import HeldLabel, held_labels
 from sharing_affinity.engine.workloads.objects import BY_UID, View, WorkloadObjects
 from sharing_affinity.pools import Pool, PoolId
 
-RECENT: Final = 5.0
-"""Seconds for which a read serves all questions, except the last one before an eviction."""
 _GROUP_LABEL: Final = "leaderworkerset.sigs.k8s.io/name"
 
 

@@ -14,8 +14,7 @@ from typing import Final
 
 import structlog
 
-from sharing_affinity.engine import Engine
-from sharing_affinity.engine.features.node_groups.planner import IDLE_REFRESH
+from sharing_affinity.engine import Engine, durations
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
@@ -26,7 +25,7 @@ SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine."""
 EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
-RARELY: Final = (IDLE_REFRESH, 100)
+RARELY: Final = (durations.NODE_SAMPLE_REFRESH, 100)
 """The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, when
 they have not, and if no node group depends on the plan or nothing at all has changed."""
 LOOK: Final = 0.25

@@ -9,9 +9,8 @@ from harness import objects as o
 from harness.bounds import bounded
 from harness.worlds import World
 
-from sharing_affinity.engine import Reason
+from sharing_affinity.engine import Reason, durations
 from sharing_affinity.engine.placement.refusals import corrections
-from sharing_affinity.engine.queue.pending_pods import LONGEST_BACK_OFF, UNHINTED
 
 GUARDED = 'parameters.?subnetID.orValue("")'
 WHERE = f'field "subnetID" in a config of kind NICConfig (API group {o.DRIVER}) for driver {o.DRIVER}'
@@ -149,8 +148,8 @@ def test_free_amounts_alone_change_a_message_only_every_five_minutes():
     assert told(0) == {"8"}
     for number in range(5):
         w.release(f"holder-{number}")
-        assert told(2 * LONGEST_BACK_OFF) == {"8"}
-    assert told(UNHINTED) == {"13"}
+        assert told(2 * durations.MAX_POD_BACKOFF) == {"8"}
+    assert told(durations.MAX_IN_UNSCHEDULABLE) == {"13"}
 
 
 def test_only_a_refusal_for_a_request_computes_corrections(monkeypatch):

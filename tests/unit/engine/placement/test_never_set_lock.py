@@ -6,9 +6,8 @@ from harness.preempting import Preempting
 from harness.worlds import World, devices, nics
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine import Placed, Reason
+from sharing_affinity.engine import Placed, Reason, durations
 from sharing_affinity.engine.placement.filters import attempt
-from sharing_affinity.engine.placement.placer import REPAIR_DELAY
 from sharing_affinity.engine.state.what_if import WhatIf
 
 LABEL = "sharingaffinity.dev/strategy"
@@ -180,7 +179,7 @@ def test_the_claim_of_a_bound_pod_is_repaired_only_by_joining():
     w = nics(o.claim("pod", "A", **JOINS))
     bound = {"conditions": [{"type": "PodScheduled", "status": "True"}]}
     w.show(o.pod("pod", nodeName="node-a", status=bound))
-    w.now += REPAIR_DELAY
+    w.now += durations.BOUND_POD_REPAIR_DELAY
     assert not placed(w)
     assert w.decide("pod").finding.cause is Cause.LOST_ALLOCATION
     w.show(o.allocated(o.claim("holder", "A"), "eth2"))

@@ -11,7 +11,7 @@ from harness.sizes import first
 from harness.volumes import HOST
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine.features.preemption.giving_way import DEADLINE
+from sharing_affinity.engine import durations
 
 UNALLOCATED = "0/2 nodes are available: 2 cannot allocate all claims."
 NOT_THERE = "0/2 nodes are available: 1 resourceclaim not available on the node, 1 no."
@@ -135,7 +135,7 @@ def test_allocations_that_cannot_be_cleared_close_no_device_for_ever():
     assert not world.start("urgent", "w", 100)
     assert not world.start("further", "a")
     assert world.engine.explain(("default", "urgent"), world.now).outlook.cause is Cause.AWAITS_UNBOUND
-    world.wait(DEADLINE + 2)
+    world.wait(durations.GIVING_WAY_DEADLINE + 2)
     assert world.devices("further")
 
 

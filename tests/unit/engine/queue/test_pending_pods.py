@@ -12,17 +12,9 @@ from hypothesis import strategies as st
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.reasons import Reason
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.hints import NODES, POOLS, Hint
-from sharing_affinity.engine.queue.pending_pods import (
-    BY_PRIORITY,
-    FIRST_BACK_OFF,
-    HEAD_START,
-    LONGEST_BACK_OFF,
-    SHARE,
-    UNHINTED,
-    Parking,
-    PendingPods,
-)
+from sharing_affinity.engine.queue.pending_pods import SHARE, Parking, PendingPods
 from sharing_affinity.engine.types import Diagnosis, Unplaced
 
 NO = Unplaced(Reason.NO_NODE)
@@ -59,7 +51,7 @@ class Queue(PendingPods):
 
     def refuse_all(self) -> None:
         self.turns()
-        self.now += LONGEST_BACK_OFF
+        self.now += durations.MAX_POD_BACKOFF
 
 
 def test_higher_priority_first_then_by_name() -> None:
@@ -70,7 +62,7 @@ def test_a_refused_pod_waits_for_one_of_its_hints() -> None:
     queue = Queue("pod")
     queue.turn()
     queue.refuse("pod", POOLS)
-    queue.now += LONGEST_BACK_OFF
+    queue.now += durations.MAX_POD_BACKOFF
     queue.happened([NODES])
     assert queue.turns() == []
 
@@ -114,7 +106,7 @@ def test_one_of_several_equal_pods_is_tried_for_all() -> None:
     for name in ("a", "b", "c"):
         assert queue.turn() == name
         queue.refuse(name, like="kind")
-    queue.now += LONGEST_BACK_OFF
+    queue.now += durations.MAX_POD_BACKOFF
     queue.happened([POOLS])
 
     assert queue.turn() == "a"
@@ -129,7 +121,7 @@ def test_when_a_pod_of_a_group_is_placed_the_next_one_is_tried_at_once() -> None
     for name in ("a", "b"):
         queue.turn()
         queue.refuse(name, like="kind")
-    queue.now += LONGEST_BACK_OFF
+    queue.now += durations.MAX_POD_BACKOFF
     queue.happened([POOLS])
 
     assert queue.turn() == "a"
@@ -160,7 +152,7 @@ def test_equal_pods_are_told_less_and_less_often_that_numbers_have_changed() -> 
             parking = Parking("kind", frozenset([POOLS]), answer)
             if len(queue.park(("default", name), parking, queue.now)) == 2:
                 everybody.append(queue.now)
-        queue.now += LONGEST_BACK_OFF
+        queue.now += durations.MAX_POD_BACKOFF
         queue.happened([POOLS])
 
     assert everybody == [10, 30, 70, 150, 300, 450]
@@ -174,7 +166,7 @@ def test_pods_may_wait_for_days() -> None:
         answer = Unplaced(Reason.NO_NODE, diagnosis=Diagnosis(total_nodes=nodes))
         told = queue.park(("default", "pod"), Parking("kind", frozenset([POOLS]), answer), queue.now)
         assert (len(told), queue.turn()) == (1, None)
-        queue.now += UNHINTED
+        queue.now += durations.MAX_IN_UNSCHEDULABLE
 
 
 def test_back_off_doubles_up_to_its_limit_and_starts_again_after_a_pause() -> None:
@@ -187,15 +179,17 @@ def test_back_off_doubles_up_to_its_limit_and_starts_again_after_a_pause() -> No
         queue.now = queue.next_at()
         assert queue.turn() == "pod"
         queue.refuse("pod")
-    queue.now += UNHINTED / 2
+    queue.now += durations.MAX_IN_UNSCHEDULABLE / 2
     queue.happened([POOLS])
     queue.turn()
     queue.refuse("pod")
     queue.happened([POOLS])
 
-    assert pauses[:3] == pytest.approx([FIRST_BACK_OFF, 2 * FIRST_BACK_OFF, 4 * FIRST_BACK_OFF])
-    assert pauses[-1] == pytest.approx(LONGEST_BACK_OFF)
-    assert queue.next_at() - queue.now == pytest.approx(FIRST_BACK_OFF)
+    assert pauses[:3] == pytest.approx(
+        [durations.INITIAL_POD_BACKOFF, 2 * durations.INITIAL_POD_BACKOFF, 4 * durations.INITIAL_POD_BACKOFF]
+    )
+    assert pauses[-1] == pytest.approx(durations.MAX_POD_BACKOFF)
+    assert queue.next_at() - queue.now == pytest.approx(durations.INITIAL_POD_BACKOFF)
 
 
 def test_back_off_does_not_change_the_order() -> None:
@@ -204,7 +198,7 @@ def test_back_off_does_not_change_the_order() -> None:
     for _ in range(5):
         queue.refuse("high")
     queue.happened([POOLS])
-    queue.now += FIRST_BACK_OFF
+    queue.now += durations.INITIAL_POD_BACKOFF
 
     assert queue.turns() == ["high", "low"]
 
@@ -217,7 +211,7 @@ def test_a_pod_that_lost_its_devices_is_tried_at_once() -> None:
         queue.refuse("pod")
         queue.placed(("default", "pod"))
         queue.happened([POOLS])
-        queue.now += FIRST_BACK_OFF
+        queue.now += durations.INITIAL_POD_BACKOFF
 
 
 def test_other_pods_overtake_a_pod_whose_allocation_was_refused() -> None:
@@ -227,7 +221,7 @@ def test_other_pods_overtake_a_pod_whose_allocation_was_refused() -> None:
     queue.happened([POOLS])
 
     assert queue.turns() == ["low"]
-    queue.now += LONGEST_BACK_OFF
+    queue.now += durations.MAX_POD_BACKOFF
     assert queue.turns() == ["high"]
 
 
@@ -247,7 +241,7 @@ def test_every_pod_is_tried_again_without_a_hint_after_some_time() -> None:
     queue = Queue("pod")
     queue.turn()
     queue.refuse("pod")
-    queue.now += UNHINTED
+    queue.now += durations.MAX_IN_UNSCHEDULABLE
     turn = queue.next(queue.now)
 
     assert turn is not None
@@ -300,7 +294,7 @@ def test_no_pod_is_lost_and_none_is_tried_twice_at_a_time(steps: list[tuple[str,
             else:
                 queue.refuse(turn, like=number)
     # Whatever has happened, each pod gets its turn once the hint comes that all of them wait for.
-    queue.now += LONGEST_BACK_OFF
+    queue.now += durations.MAX_POD_BACKOFF
     queue.happened([POOLS])
     tried = set()
     while (turn := queue.turn()) is not None:
@@ -311,7 +305,12 @@ def test_no_pod_is_lost_and_none_is_tried_twice_at_a_time(steps: list[tuple[str,
 
 @pytest.mark.parametrize(
     ("priority", "seconds", "order"),
-    [(0, 0.0, "abcdxy"), (0, HEAD_START, "xaybcd"), (5, HEAD_START, "abcdxy"), (5, BY_PRIORITY, "xaybcd")],
+    [
+        (0, 0.0, "abcdxy"),
+        (0, durations.TAKEOVER_STRICT_ORDER, "xaybcd"),
+        (5, durations.TAKEOVER_STRICT_ORDER, "abcdxy"),
+        (5, durations.TAKEOVER_PRIORITY_ORDER, "xaybcd"),
+    ],
 )
 def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(priority, seconds, order) -> None:
     queue = Queue(**dict.fromkeys("abcd", priority))

@@ -7,8 +7,8 @@ from harness.rollouts import Rolling
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.controllers import Ref, top_of
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.workloads.objects import Answers, service_of
-from sharing_affinity.engine.workloads.owners import RETRY
 from sharing_affinity.engine.workloads.reader import Stay
 
 ROLLOUT = "argoproj.io/v1alpha1", "Rollout", "web"
@@ -190,7 +190,7 @@ def test_a_read_is_repeated_only_after_a_passing_failure(status, kind):
     world.member("Rollout", "first", "a", "1")
     world.known.note(Answers({}, dict.fromkeys(world.known.most_wanted(9), status)), world.now)
     world.is_reading = True
-    world.wait(RETRY)
+    world.wait(durations.WORKLOAD_READ_RETRY)
     world.member("Rollout", "second", "a", "1")
     assert service_of(world.view("first")).kind == kind
 

@@ -4,8 +4,7 @@ import pytest
 from harness import objects as o
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.engine import Applied, Engine, Placed
-from sharing_affinity.engine.queue.pending_pods import BY_PRIORITY, EVALUATION
+from sharing_affinity.engine import Applied, Engine, Placed, durations
 
 SELECTING = {"requests": [o.request(selectors=[o.cel("device.driver != 'other'")])]}
 
@@ -57,7 +56,9 @@ def test_the_first_pod_gets_the_last_slot_beside_holders_that_are_not_evaluated(
     assert placed(world, new_leader(world, standby=False)) == ["urgent"]
 
 
-@pytest.mark.parametrize(("slow", "limit"), [(1, EVALUATION), (50, BY_PRIORITY)])
+@pytest.mark.parametrize(
+    ("slow", "limit"), [(1, durations.TAKEOVER_CEL_WAIT), (50, durations.TAKEOVER_PRIORITY_ORDER)]
+)
 def test_slow_expressions_hold_up_nobody_for_long(slow, limit):
     world = Rolling(*nodes("n1", "n2"))
     assert world.start("holder", "a", slots="4")

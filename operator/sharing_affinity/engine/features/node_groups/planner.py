@@ -24,6 +24,7 @@ from sharing_affinity.api.meta import ObjectMeta
 from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.placeholders import ASK, Wish
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Evaluations, Steps, until_ready
 from sharing_affinity.engine.features.node_groups.constraints import as_selector
 from sharing_affinity.engine.features.node_groups.existing_nodes import ExistingNodes
@@ -51,8 +52,6 @@ from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.nodes.domains import ZONE
 
 T = TypeVar("T")
-IDLE_REFRESH: Final = 10.0
-"""Seconds between two looks at the samples while no pod waits."""
 _PATIENCE: Final = 5000
 """Maximum number of evaluations to wait for on behalf of one pod."""
 _ANY_NODE: Final = NodeGroup(
@@ -90,7 +89,7 @@ class NodePlanner:
             asks = self._groups.placeholders(group.name, ASK) if waiting else ()
             crowded = frozenset((pod.meta.namespace, pod.node_name) for pod in asks if pod.node_name)
             result.groups[group.name] = GroupNeeds(group.generation, held=frozenset(held), crowded=crowded)
-        if waiting or now >= self._refreshed_at + IDLE_REFRESH:
+        if waiting or now >= self._refreshed_at + durations.NODE_SAMPLE_REFRESH:
             self._refreshed_at = now
             for samples in self._samples.values():
                 yield from samples.refresh()

@@ -25,7 +25,7 @@ from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine import hints
+from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption import unbound
 from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
@@ -41,11 +41,6 @@ from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.types import Changes, Notice, PodKey, Reason, Release, Unplaced
 from sharing_affinity.locks import DeviceId
 
-DEADLINE: Final = 30.0
-"""Seconds for which devices stay closed if the allocations cannot be cleared."""
-REPEAT: Final = 1.0
-"""Seconds until a release is ordered again."""
-FIRST_PAUSE: Final = 1.0
 DOUBLINGS: Final = 5
 """The pause after an attempt that has cost something in vain, and how often it doubles."""
 TRIES: Final = 3
@@ -214,7 +209,7 @@ class GivingWay(Feature):
     def _begin(self, pod: Pod, room: Room, now: float) -> None:
         state, uids = self._state, (holder.claim.meta.uid for holder in room.holders)
         held = {uid: state.ledger.devices_of(uid) for uid in uids}
-        self.by_pod[pod.key] = precedence = Precedence(pod, room, held, now + DEADLINE)
+        self.by_pod[pod.key] = precedence = Precedence(pod, room, held, now + durations.GIVING_WAY_DEADLINE)
         self._later.pop(pod.key, None)
         state.reservations.add(precedence)
         state.withdrawn += filter(state.assumed.__contains__, held)
@@ -228,7 +223,10 @@ class GivingWay(Feature):
         for precedence in self.by_pod.values():
             for claim in self._remaining(precedence):
                 meta, allocation = claim.meta, claim.allocation
-                if allocation is not None and now >= precedence.ordered.get(meta.uid, -inf) + REPEAT:
+                if (
+                    allocation is not None
+                    and now >= precedence.ordered.get(meta.uid, -inf) + durations.GIVING_WAY_RELEASE_RETRY
+                ):
                     precedence.ordered[meta.uid] = now
                     identity = (*meta.key, meta.uid, meta.resource_version)
                     pods = {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
@@ -261,7 +259,7 @@ class GivingWay(Feature):
                 self._offer(state.pods[key])
 
     def _fail(self, key: PodKey, now: float) -> float:
-        return self._backoff.begin(key, FIRST_PAUSE, DOUBLINGS, now)
+        return self._backoff.begin(key, durations.INITIAL_GIVING_WAY_BACKOFF, DOUBLINGS, now)
 
     def _end(self, precedence: Precedence, retry_at: float | None = None) -> None:
         state, key = self._state, precedence.waiter.key

@@ -32,6 +32,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.services import Services
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.queue.backoff import Backoff
@@ -43,8 +44,6 @@ from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.locks import DeviceId, Hold
 
 NEVER: Final = float("-inf")
-FIRST_REST: Final = 60.0
-"""Seconds until a pod may evict again, unless devices open sooner."""
 DOUBLINGS: Final = 4
 
 
@@ -200,7 +199,7 @@ class Plans:
     def rest(self, pod: Pod, now: float) -> float:
         """Pods were evicted for a pod that still waits. Returns the seconds until it may evict again."""
         self.evicted.add(pod.meta.uid)
-        first = min(FIRST_REST, self.state.options.reopen_after)
+        first = min(durations.INITIAL_EVICTION_BACKOFF, self.state.options.reopen_after)
         self.backoff.forget(now - first * 2**DOUBLINGS)
         return self.backoff.begin(pod.meta.uid, first, DOUBLINGS, now) - now
 

@@ -6,15 +6,12 @@ Their new pods replace holders. Keeping these off a closed device would drain a 
 from __future__ import annotations
 
 from collections import Counter
-from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.workloads.objects import family_of
-
-MEMORY: Final = 900.0
-"""Seconds for which a service is known after its last holder."""
 
 
 class Services:
@@ -40,7 +37,10 @@ class Services:
             if not self._holders[was]:
                 del self._holders[was]
                 self._left[was] = now
-        while self._left and self._left[oldest := next(iter(self._left))] < now - MEMORY:
+        while (
+            self._left
+            and self._left[oldest := next(iter(self._left))] < now - durations.RUNNING_WORKLOAD_MEMORY
+        ):
             del self._left[oldest]
 
     def placed(self, pod: Pod, now: float) -> None:

@@ -40,6 +40,7 @@ from typing import Final
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.admission import OUTRANKED, Admission
 from sharing_affinity.engine.features.preemption.holders import (
     Allowance,
@@ -70,12 +71,6 @@ from sharing_affinity.engine.types import (
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId
 
-CHECK: Final = 10.0
-"""Seconds between two checks that a waiter still fits."""
-REPEAT: Final = 2.0
-"""Seconds until a request is repeated."""
-SETTLE: Final = 1.0
-"""Seconds until a closing is stored. Most end sooner in a busy cluster."""
 _CHECKS: Final = 20
 _STORES: Final = 2
 """Limits for one review: checks, and writes that no eviction waits for. Allocations come first."""
@@ -85,7 +80,7 @@ _UNFIT: Final = "the pod would not get enough devices there"
 class Execution:
     """The steps of a plan that closes or evicts, at one moment."""
 
-    check_every = CHECK
+    check_every = durations.PLAN_RECHECK
 
     def __init__(self, admission: Admission, plan: Plan, now: float) -> None:
         self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
@@ -193,7 +188,7 @@ class Supervisor:
         self._checks += 1
         ending = self._check(plan, execution, now, outranked=outranked)
         if ending is None and victims and not plan.problem and self._may_start(plan, victims):
-            plan.sent_at, plan.evict_at = now, now + REPEAT
+            plan.sent_at, plan.evict_at = now, now + durations.PLAN_REQUEST_RETRY
             if not plan.content.replicas:
                 victims = self._admission.giving_way.spare_victims(plan.waiter, victims, now)
             orders += [self._evictions(plan, victims)] if victims else []
@@ -232,7 +227,7 @@ class Supervisor:
         state, pod, content = self._state, plan.waiter, plan.content
         if (content.victims and content.evicted) or not execution.is_allowed():
             return Ending.UNFIT
-        if plan.like is None and content.since > now + CHECK:
+        if plan.like is None and content.since > now + durations.PLAN_RECHECK:
             return Ending.UNFIT
         away, told = _absence(state, plan, execution.places()), (plan.problem, plan.preempted)
         problem = away or self._admission.attempt(
@@ -250,7 +245,7 @@ class Supervisor:
         patient = patient and (bool(away) or not execution.is_stranded())
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
-        plan.check_at = now + (REPEAT if plan.problem else execution.check_every)
+        plan.check_at = now + (durations.PLAN_REQUEST_RETRY if plan.problem else execution.check_every)
         plan.evict_at = plan.check_at if plan.problem else plan.evict_at
         if self._admission.may_escalate(pod, now):
             self._admission.offer(pod)  # a budget may allow evictions now
@@ -330,14 +325,16 @@ class Supervisor:
     def _stores(self, now: float) -> list[StorePlan]:
         urgent: list[StorePlan] = []
         others: list[StorePlan] = []
-        self._sent = {key: sent for key, sent in self._sent.items() if now < sent[2] + REPEAT}
+        self._sent = {
+            key: sent for key, sent in self._sent.items() if now < sent[2] + durations.PLAN_REQUEST_RETRY
+        }
         for pod, wanted in self._unstored():
             order = StorePlan(pod.key, pod.meta.resource_version, wanted)
             if self._sent.get(pod.key, ())[:2] == (order.resource_version, wanted):
                 continue
             if wanted is not None and wanted.victims:
                 urgent.append(order)
-            elif wanted is None or not wanted.devices or now >= wanted.since + SETTLE:
+            elif wanted is None or not wanted.devices or now >= wanted.since + durations.PLAN_STORE_DELAY:
                 others.append(order)
         due = [*islice(urgent, _CHECKS), *islice(others, _STORES)]
         self._sent |= {order.pod: (order.resource_version, order.plan, now) for order in due}

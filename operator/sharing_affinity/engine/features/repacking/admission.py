@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
@@ -27,18 +28,11 @@ from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.types import Changes, PodKey
-from sharing_affinity.engine.workloads.reader import RECENT
 
 REPACKINGS: Final = 8
 """The most plans that repack at one time. Each decision has to leave room for their moves."""
-RETRY: Final = 30.0
-"""Seconds until repacking is tried again for a pod. The end of any other pod may have made it possible."""
-SURVEYS: Final = 2.0
-"""Seconds for which waiting pods share a survey of the devices that can be emptied."""
 SURVEY_STEP: Final = 100
 """Pools, locks and devices to look at in one step of a survey."""
-READING: Final = 10.0
-"""Seconds after which no further workloads are read for a pod. The next try begins at other nodes."""
 
 
 class _UnreadError(Exception):
@@ -71,7 +65,7 @@ class RepackAdmission(Admission):
         return super().is_planning_for(key) or key in self._reading
 
     def next_chance(self, pod: Pod, now: float) -> float:
-        return min(super().next_chance(pod, now), now + RETRY)
+        return min(super().next_chance(pod, now), now + durations.REPACK_RETRY)
 
     def may_escalate(self, pod: Pod, now: float) -> bool:
         return self.may_disrupt(pod, now)
@@ -112,7 +106,7 @@ class RepackAdmission(Admission):
     def _repacking(self, attempt: Attempt, searches: dict[str, Search] | None) -> tuple[Option | None, bool]:
         """Find the best moves, and whether the pod's room is coming without them."""
         now, began = attempt.now, self._began[attempt.pod.key]
-        repacker = Repacker(self.plans, self.placer, now, began - RECENT)
+        repacker = Repacker(self.plans, self.placer, now, began - durations.WORKLOAD_READ_FRESH)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
         self._offset += 0 if searches else NODES
         scope = self.scope(now, NODES, searches)
@@ -123,9 +117,9 @@ class RepackAdmission(Admission):
             option = planner.to_repack(repacker, survey)
             coming = option is not None and is_room_coming(self.placer, attempt, repacker.workloads, now)
         except UnfinishedError:
-            self._await_reads(repacker, now < began + READING)
+            self._await_reads(repacker, now < began + durations.REPACK_READ_LIMIT)
             raise
-        self._await_reads(repacker, now < began + READING)
+        self._await_reads(repacker, now < began + durations.REPACK_READ_LIMIT)
         return None if coming else option, coming
 
     def _await_reads(self, repacker: Repacker, has_time: bool) -> None:
@@ -137,7 +131,9 @@ class RepackAdmission(Admission):
         at, revision, survey = self._survey
         exact = super().may_escalate(pod, now)  # nobody is evicted because a survey is outdated
         unchanged = now == at and revision == self.plans.revision
-        if pod.key in self._surveyed or (not exact and (unchanged or at < now < at + SURVEYS)):
+        if pod.key in self._surveyed or (
+            not exact and (unchanged or at < now < at + durations.REPACK_SURVEY_REUSE)
+        ):
             return survey
         new = coarser(repacker.survey_steps(), SURVEY_STEP), self.plans.revision, {pod.key, *self._queued}
         (steps, revision, pods), self._surveying = self._surveying or new, None  # also after an error

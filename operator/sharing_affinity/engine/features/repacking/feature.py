@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from sharing_affinity.api import Pod
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.feature import Preemption
@@ -21,7 +22,6 @@ from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Review
-from sharing_affinity.engine.workloads.reader import RECENT
 
 
 def _execution(admission: Admission, plan: Plan, now: float) -> Execution:
@@ -55,7 +55,9 @@ class Repacking(Preemption):
     def review(self, now: float) -> Review:
         plans = self.plans
         for plan in plans.active:
-            plan.reserve(now - RECENT)  # has the workloads read again, which may have been scaled
+            plan.reserve(
+                now - durations.WORKLOAD_READ_FRESH
+            )  # has the workloads read again, which may have been scaled
         self._state.note(plans.end_returns(now))
         review = replace(super().review(now), moved=plans.moved, repacked=plans.freed)
         plans.moved = plans.freed = 0

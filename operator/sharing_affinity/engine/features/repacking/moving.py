@@ -13,10 +13,11 @@ from typing import Final
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import live_victims
 from sharing_affinity.engine.features.preemption.outcome import Outcome
-from sharing_affinity.engine.features.preemption.supervisor import REPEAT, Execution
+from sharing_affinity.engine.features.preemption.supervisor import Execution
 from sharing_affinity.engine.features.repacking.coming_room import is_room_coming, missing
 from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.features.repacking.plans import RepackPlan
@@ -26,13 +27,13 @@ from sharing_affinity.engine.relocation import Mover, mover_of
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.types import Ending
-from sharing_affinity.engine.workloads.reader import RECENT, Replicas
+from sharing_affinity.engine.workloads.reader import Replicas
 
 NO_ROOM: Final = "a replacement has no room on other devices"
 
 
 class Moving(Execution):
-    check_every = REPEAT
+    check_every = durations.PLAN_REQUEST_RETRY
     _plan: RepackPlan
 
     def __init__(self, admission: Admission, plan: RepackPlan, now: float) -> None:
@@ -78,7 +79,7 @@ class Moving(Execution):
     def next_victims(self) -> list[Pod]:
         """The pod to evict if the plan passes its check. Its workloads were read after it became due."""
         plan, now = self._plan, self._now
-        due_at = max(min(plan.due_at, now), now - RECENT)
+        due_at = max(min(plan.due_at, now), now - durations.WORKLOAD_READ_FRESH)
         repacker, plan.due_at = self._repacker(now, due_at), inf
         if self.phase is not Phase.DUE or not repacker.is_allowed(self._victims, self._plan):
             return []

@@ -6,11 +6,9 @@ All of it follows from the watch, so a standby knows it too. It ends with the pr
 from __future__ import annotations
 
 from collections import deque
-from typing import Final
 
+from sharing_affinity.engine import durations
 from sharing_affinity.locks import DeviceId
-
-HOUR: Final = 3600.0
 
 
 class PastMoves:
@@ -20,12 +18,16 @@ class PastMoves:
         """By UID of a replacement, the devices from which its predecessors were moved."""
 
     def note(self, namespace: str, now: float) -> None:
-        self._moved = {name: times for name, times in self._moved.items() if times[-1] > now - HOUR}
+        self._moved = {
+            name: times
+            for name, times in self._moved.items()
+            if times[-1] > now - durations.REPACK_MOVES_WINDOW
+        }
         times = self._moved.setdefault(namespace, deque())
         times.append(now)
-        while times[0] <= now - HOUR:
+        while times[0] <= now - durations.REPACK_MOVES_WINDOW:
             times.popleft()
 
     def count(self, namespace: str, now: float) -> int:
         """The number of pods that were moved within the last hour."""
-        return sum(time > now - HOUR for time in self._moved.get(namespace, ()))
+        return sum(time > now - durations.REPACK_MOVES_WINDOW for time in self._moved.get(namespace, ()))

@@ -14,12 +14,12 @@ import weakref
 from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from math import inf
-from typing import Final
 
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans
 from sharing_affinity.engine.features.repacking import phases
 from sharing_affinity.engine.features.repacking.coming_room import missing
@@ -33,9 +33,6 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.reader import Lineage, Replicas
 from sharing_affinity.locks import DeviceId
-
-IN_FLIGHT: Final = 5.0
-"""Seconds for which an ordered eviction may still show up."""
 
 
 @dataclass(eq=False)
@@ -223,7 +220,7 @@ class RepackPlans(Plans):
 
     def _is_returning(self, plan: RepackPlan, now: float) -> bool:
         # The watch may not show the last eviction yet.
-        owes = now < plan.sent_at + IN_FLIGHT or plan.phase(now) is Phase.RETURNING
+        owes = now < plan.sent_at + durations.EVICTION_IN_FLIGHT or plan.phase(now) is Phase.RETURNING
         in_time = now < plan.progress_at + plan.grace + self.state.options.reopen_after
         return plan.stored and owes and in_time and not plan.has_devices()
 

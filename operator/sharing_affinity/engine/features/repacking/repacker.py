@@ -21,6 +21,7 @@ from typing import Final
 
 from sharing_affinity.api import Claim, KeyMap, Node, Pod
 from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.preemption.holders import (
     Allowance,
@@ -55,7 +56,7 @@ from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.stuck import stuck_on, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.workloads.reader import RECENT, Stay
+from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import static_reason
 
@@ -76,7 +77,9 @@ class Repacker:
     def __init__(self, plans: Plans, placer: Placer, now: float, since: float | None = None) -> None:
         self._state, self._plans, self._placer, self._now = plans.state, plans, placer, now
         self._past = plans.past if isinstance(plans, RepackPlans) else PastMoves()
-        self.workloads = plans.state.workloads(now - RECENT if since is None else since)
+        self.workloads = plans.state.workloads(
+            now - durations.WORKLOAD_READ_FRESH if since is None else since
+        )
 
     # --- who may move: `objection` and `is_allowed` are asked when planning, and before each eviction ---
 

@@ -17,13 +17,10 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.workloads.objects import service_of
 
-YOUNG: Final = 60.0
-"""Seconds after its start for which a replica that takes over counts as a new process."""
-READING: Final = 2.0
-"""The most seconds for which decisions wait until the controllers are read."""
 _FRONT: Final = format_time(0.0)
 
 
@@ -46,7 +43,7 @@ class Backlog:
                 state.pending.backdate(pod, _FRONT)
             elif not pod.told:
                 self.unsorted.setdefault(workload, []).append(pod)
-        state.pending.held_until = now + READING
+        state.pending.held_until = now + durations.TAKEOVER_READ_WAIT
         self.sort(now)
 
     def sort(self, now: float) -> None:

@@ -7,8 +7,9 @@ from dataclasses import replace
 from math import inf
 
 from sharing_affinity.api import Claim, Pod
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.extension_points import Feature
-from sharing_affinity.engine.features.rollouts.backlog import YOUNG, Backlog
+from sharing_affinity.engine.features.rollouts.backlog import Backlog
 from sharing_affinity.engine.features.rollouts.costs import Costs
 from sharing_affinity.engine.features.rollouts.restarts import Restarts
 from sharing_affinity.engine.features.rollouts.stalls import Stalls
@@ -39,7 +40,7 @@ class Rollouts(Feature):
         self.restarts.releasing(claim, now)
 
     def new_leader(self, now: float) -> None:
-        if now < self._watching_since + YOUNG:
+        if now < self._watching_since + durations.TAKEOVER_AFTER_START:
             self.restarts.catch_up(now)
             self._backlog.begin(self.restarts.by_workload, now)
 

@@ -7,10 +7,9 @@
 2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
 3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
    none may lock it against one of higher priority.
-4. The reservation ends `KEPT_FOR` seconds and minReadySeconds after the last progress, and `LONGEST` seconds
-   after the pod has gone. Progress is a pod of the workload that ends or starts, or an ending pod of another
-   workload on the device. So is a starting pod of a workload whose old pods have yet to leave the device.
-   While a next pod has not been tried with its claims, it lasts up to `UNTRIED` seconds longer.
+4. The reservation ends soon after the last progress (:mod:`durations`). Progress is a pod of the workload
+   that ends or starts, or an ending pod of another workload on the device. So is a starting pod of a workload
+   whose old pods have yet to leave the device. It lasts longer while a next pod has had no attempt.
 5. A namespace reserves no more devices than its lock limit allows.
 6. The pod of a Job reserves only for another project's controller of that Job, and not after a success. Until
    the Job has been read, its shares are reserved in the name of the Job, for no pod.
@@ -25,30 +24,23 @@ import weakref
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.rollouts.course import waits
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation, Table
-from sharing_affinity.engine.reservations.view import RECHECK, View
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import Revision, revision_of, service_of
-from sharing_affinity.engine.workloads.reader import RECENT
 from sharing_affinity.locks import DeviceId, Hold
-
-KEPT_FOR: Final = 30.0
-LONGEST: Final = 900.0
-UNTRIED: Final = 60.0
-"""Seconds that a reservation waits for a next pod which has had no decision yet."""
-STARTING: Final = 300.0
-"""Seconds for which a new pod that is not ready yet counts as progress."""
 
 
 class Share(NamedTuple):
@@ -96,10 +88,19 @@ class KeptDevice(Reservation):
         return self._state.workload_objects.job_owners.of(pod, now).ref == self.owner
 
     def until(self) -> float:
-        return min(self.progress.until + KEPT_FOR + self.progress.min_ready, self.left_at + LONGEST)
+        return min(
+            self.progress.until + durations.RESTART_RESERVATION + self.progress.min_ready,
+            self.left_at + durations.MAX_RESTART_RESERVATION,
+        )
 
     def is_over(self, now: float) -> bool:
-        if not (until := self.until()) <= now < min(until + UNTRIED, self.left_at + LONGEST):
+        if (
+            not (until := self.until())
+            <= now
+            < min(
+                until + durations.RESTART_UNTRIED_EXTENSION, self.left_at + durations.MAX_RESTART_RESERVATION
+            )
+        ):
             return now >= until
         state = self._state
         pods = state.workload_objects.pods_of(self.owner)
@@ -124,7 +125,7 @@ class KeptDevice(Reservation):
             return True
         objects, workload = self._state.workload_objects, self.owner
         controller, is_outdated = objects.controller(workload, self.grown_at)
-        objects.controller(workload, now - RECENT)
+        objects.controller(workload, now - durations.WORKLOAD_READ_FRESH)
         if is_outdated or controller is None:
             return is_outdated or self._may_return or not objects.is_deleted(workload)
         if controller.meta.deleting and self._may_return:
@@ -201,7 +202,9 @@ class Restarts:
         elif self.by_workload and (workload := self._successor_of(pod, before, now)) in self.by_workload:
             is_new = not (before and before.node_name)
             if is_new or (before and pod.ready and not before.ready):
-                self._progress[workload].note(pod.meta.uid, now if pod.ready else now + STARTING, now)
+                self._progress[workload].note(
+                    pod.meta.uid, now if pod.ready else now + durations.RESTART_POD_STARTUP, now
+                )
             if is_new:
                 self._hand_on(pod, workload, now)
 
@@ -349,7 +352,7 @@ class Restarts:
 
     def _expire(self, now: float) -> None:
         """Release the reservations whose time is over, and those beyond a lock limit."""
-        if not self.by_workload or now < self._swept_at + RECHECK:
+        if not self.by_workload or now < self._swept_at + durations.RESERVATION_RECHECK:
             return
         self._swept_at, views = now, self._state.workload_objects.views
         for workload, progress in self._progress.items():
@@ -366,7 +369,7 @@ class Restarts:
         """Keep the shares of a quick rollout while a slower one is on its way to the same device."""
         state, starting = self._state, dict[Ref, set[Revision]]()
         for kept in self._all():
-            if not kept.until() - KEPT_FOR / 2 < now < kept.until():
+            if not kept.until() - durations.RESTART_RESERVATION / 2 < now < kept.until():
                 continue
             claims = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(kept.devices[0]).holds)
             for pod in (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ())):
@@ -382,7 +385,11 @@ class Restarts:
         min_ready = getattr(objects.views.get(workload), "min_ready", 0)
         for pod in objects.pods_of(workload) if objects.has_revisions(workload) else ():
             since = parse_time(pod.replica.ready_since if pod.ready else pod.started) or -inf
-            if pod.node_name and not _ends(pod) and now < since + (min_ready if pod.ready else STARTING):
+            if (
+                pod.node_name
+                and not _ends(pod)
+                and now < since + (min_ready if pod.ready else durations.RESTART_POD_STARTUP)
+            ):
                 found.add(revision_of(pod))
         return found
 

@@ -20,18 +20,15 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.rollouts.course import Courses, waits
-from sharing_affinity.engine.features.rollouts.verdict import FOR_EACH_POD, Advised, Verdict
+from sharing_affinity.engine.features.rollouts.verdict import Advised, Verdict
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.workloads.objects import service_of
 
-SETTLE: Final = 2.0
-"""Seconds between two looks at the pods of a workload."""
-AGAIN: Final = 20.0
-"""Seconds until a workload is judged again although its pods are the same. Its strategy may have changed."""
 CROWD: Final = 200
 """While more pods than this wait for their turn, no judgement is owed."""
 
@@ -68,7 +65,7 @@ class _Observed:
     @property
     def is_early(self) -> bool:
         """Just after a change, a judgement may have counted on room that did not come."""
-        return self.finding is None and self.judged_at < self.changed_at + AGAIN
+        return self.finding is None and self.judged_at < self.changed_at + durations.ROLLOUT_REJUDGE
 
     @property
     def counts_on_others(self) -> bool:
@@ -81,7 +78,7 @@ class _Observed:
 
     @property
     def pause(self) -> float:
-        return 2 * SETTLE if self.is_early or self.has_waited else AGAIN
+        return 2 * durations.ROLLOUT_POLL if self.is_early or self.has_waited else durations.ROLLOUT_REJUDGE
 
     @property
     def due_at(self) -> float:
@@ -115,7 +112,7 @@ class Stalls:
         workload = None if pod.group else service_of(pod)
         if workload is not None and workload not in self._observed and self.is_concerned(workload):
             self._doubt_beside(workload)  # their remedies may not count this pod yet
-            self._observe(workload, now, now + SETTLE)
+            self._observe(workload, now, now + durations.ROLLOUT_POLL)
 
     def expired(self, workload: Ref) -> None:
         """Shares are no longer kept for a workload. If it waits, other remedies may have counted them."""
@@ -139,7 +136,7 @@ class Stalls:
         has_gone = (pod is None or pod.finished) and before.node_name and not before.finished
         if has_gone and before.meta.namespace in self._objects.rolling:
             self._left.add(before.meta.namespace)
-            self._owe(now + SETTLE)
+            self._owe(now + durations.ROLLOUT_POLL)
 
     def known(self, pod: Pod) -> Finding | None:
         """The result of the last judgement."""
@@ -173,7 +170,7 @@ class Stalls:
         for workload, observed in sorted(due, key=lambda e: (e[1].is_renewal and not is_fair, e[1].look_at)):
             if not more():
                 return
-            before, observed.look_at = observed.finding, now + SETTLE
+            before, observed.look_at = observed.finding, now + durations.ROLLOUT_POLL
             steps, observed.judging = observed.judging, None
             waiters = [pod for pod in self._objects.pods_of(workload) if waits(self._state, pod)]
             has_changed = observed.is_outdated or self._pods_of(workload) != observed.pods
@@ -215,7 +212,7 @@ class Stalls:
                     self._observed[other].doubt()
 
     def _judge_again(self, workload: Ref, observed: _Observed, now: float) -> Steps[None]:
-        since = max(observed.changed_at, observed.judged_at + SETTLE)
+        since = max(observed.changed_at, observed.judged_at + durations.ROLLOUT_POLL)
         has_waited = observed.has_waited
         try:
             verdict = Verdict(self._state, self._placer, workload, since, now, observed.advised)
@@ -223,11 +220,11 @@ class Stalls:
             if numbers != observed.proved[0] or now >= observed.proved[1]:
                 observed.counted, observed.has_waited = verdict.counted, False
                 observed.finding = yield from verdict.find()
-                observed.proved = numbers, now + FOR_EACH_POD * verdict.played
+                observed.proved = numbers, now + durations.ROLLOUT_RESULT_PER_POD * verdict.played
             observed.judged_at = now
         except NotReady:
             observed.has_waited |= has_waited
-            observed.look_at = now + SETTLE / 4
+            observed.look_at = now + durations.ROLLOUT_POLL / 4
 
     def _pods_of(self, workload: Ref) -> Hashable:
         """What a judgement depends on. Old pods that have finally gone were played as gone already."""

@@ -19,6 +19,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.clean_devices import need_on
 from sharing_affinity.engine.features.rollouts.course import Course, Courses, Rollout, waits
@@ -31,10 +32,6 @@ from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.objects import service_of
 
-NEW: Final = 15.0
-"""Seconds after a pod's creation within which the features may not have decided yet what to do for it."""
-FOR_EACH_POD: Final = 0.1
-"""Seconds for which a result stands, for each pod that was played. So large rehearsals are rare."""
 _STAYING: Final = (Course.PAUSED, Course.ON_DELETE)
 _KNOWN: Final = (Course.GOES_ON, Course.STANDS)
 
@@ -109,7 +106,10 @@ class Verdict:
         if rollouts != advised.rollouts or self._now >= advised.until:
             remedies = Remedies(self._state, self._placer, own, standing, self._now)
             advised.finding = _stopped(own, remedies.sharers, (yield from remedies.find()))
-            advised.rollouts, advised.until = rollouts, self._now + FOR_EACH_POD * remedies.played
+            advised.rollouts, advised.until = (
+                rollouts,
+                self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.played,
+            )
         return advised.finding
 
     @contextmanager
@@ -121,7 +121,10 @@ class Verdict:
     # --- what is under way ---
 
     def _gets_help(self, waiters: Sequence[Pod]) -> bool:
-        is_new = max(parse_time(pod.meta.created) or inf for pod in waiters) > self._now - NEW
+        is_new = (
+            max(parse_time(pod.meta.created) or inf for pod in waiters)
+            > self._now - durations.NEW_POD_HELP_WAIT
+        )
         return any(feature.is_at_work_for(waiters, is_new, self._now) for feature in self._state.features)
 
     def _others(self) -> Steps[list[Rollout]]:

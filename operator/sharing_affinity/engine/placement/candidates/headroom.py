@@ -20,9 +20,8 @@ from sharing_affinity.allocator import Problem, Solution
 from sharing_affinity.allocator.new_locks import fewest_new_locks
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine import hints
+from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
-from sharing_affinity.engine.queue.pending_pods import UNHINTED
 from sharing_affinity.engine.reservations.exemptions import is_out_of_service
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -159,7 +158,7 @@ class Headroom:
         exemptions, namespace, now = self._state.exemptions, self._pod.meta.namespace, self._view.now
         for driver in self.short() if namespace in exemptions else ():
             times = (one.since for _, one in exemptions.of(driver, namespace))
-            yield from (time for time in times if now < time <= now + 2 * UNHINTED)
+            yield from (time for time in times if now < time <= now + 2 * durations.MAX_IN_UNSCHEDULABLE)
 
     def awaited(self) -> Iterator[hints.Hint]:
         """The count cannot fall while all devices that count now still do."""

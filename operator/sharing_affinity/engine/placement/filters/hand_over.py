@@ -13,6 +13,7 @@ from typing import Final
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.reader import parse_time
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -20,8 +21,6 @@ from sharing_affinity.engine.state.node_index import is_used_up
 
 MAX_ORDINARY: Final = 64
 """Maximum number of nodes to search for free ordinary devices."""
-ORDINARY_DELAY: Final = 10.0
-"""Seconds until a pod that was left to kube-scheduler is looked at again."""
 
 
 def can_serve(
@@ -49,7 +48,11 @@ def has_declined(state: ClusterState, pod_claims: PodClaims, now: float) -> bool
     """Whether kube-scheduler had its time and refuses the pod, perhaps for a reason that only it sees."""
     allocations = filter(None, map(state.allocation_of, pod_claims.allocated))
     since = parse_time(max([pod_claims.pod.meta.created, *(found.timestamp for found in allocations)]))
-    return pod_claims.pod.refusal is not None and since is not None and now >= since + ORDINARY_DELAY
+    return (
+        pod_claims.pod.refusal is not None
+        and since is not None
+        and now >= since + durations.HAND_OVER_RECHECK
+    )
 
 
 def _reaches_ordinary(alternatives: Sequence[Alternative]) -> bool:

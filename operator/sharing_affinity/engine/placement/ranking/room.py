@@ -17,6 +17,7 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from sharing_affinity.api import Node
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.large_pods import ALL, Requests
 
@@ -24,8 +25,6 @@ _SPARE: Final = 2
 _NOT_SHORT: Final = 0, (0, 0)
 _FEW: Final = 8
 """A node has few of the clean devices if there are over this many times as many."""
-_DAY: Final = 25 * 3600.0
-"""With an hour to spare, for a job that runs each night."""
 
 
 class Room:
@@ -63,7 +62,7 @@ class Room:
             return False
         return self._clean > _FEW * size or any(
             devices > self._size
-            and self._now < seen + _DAY
+            and self._now < seen + durations.LARGE_POD_MEMORY
             and any(self._matches(name, d) for d in self._drivers)
             for (name, devices), seen in self._state.large_pods.ended.items()
         )

@@ -1,0 +1,124 @@
+"""Every fixed duration of the engine, in seconds. Those that a flag sets are in `Options`.
+
+Many durations only work together: a reservation has to outlast the back-off of the pod that it is for.
+`tests/unit/engine/test_durations.py` states these relations.
+
+Write ``durations.NAME`` where the value is used, and keep no copy. Tests on a real control plane scale this
+table to the speed of their machine.
+"""
+
+from typing import Final
+
+# The scheduling queue
+INITIAL_POD_BACKOFF: Final = 0.05
+"""The back-off after a pod's first failed attempt. It doubles with each further one."""
+MAX_POD_BACKOFF: Final = 10.0
+"""The longest back-off of a pod, as in kube-scheduler."""
+POD_BACKOFF_RESET: Final = 30.0
+"""After this long without a failed attempt, the back-off begins at its initial value again."""
+BIND_WAIT_BACKOFF: Final = 0.002
+"""The initial back-off of a pod that waits for the binds of other pods. Each of those binds requeues it."""
+MAX_IN_UNSCHEDULABLE: Final = 300.0
+"""An unschedulable pod is tried again after this long, also without a queueing hint."""
+RESERVATION_RECHECK: Final = 1.0
+"""A pod is tried this often while it is kept off a device by a reservation that expires without an event."""
+BINDING_FAILURE_EXCLUSION: Final = 1.0
+"""After a failed binding condition, the pod first avoids the node this long. That is enough to move."""
+
+# A new leader
+TAKEOVER_STRICT_ORDER: Final = 0.5
+"""For this long, the pods that were already pending go before all new pods of their priority."""
+TAKEOVER_PRIORITY_ORDER: Final = 5.0
+"""For this long, no new pod of lower priority overtakes the pods that were already pending."""
+TAKEOVER_CEL_WAIT: Final = 1.0
+"""The longest time for which the queue waits for the CEL results of one such pod."""
+TAKEOVER_READ_WAIT: Final = 2.0
+"""The longest time for which the queue waits until the controllers of pending pods are read."""
+TAKEOVER_AFTER_START: Final = 60.0
+"""A process that leads within this time after its start may have missed the end of some pods."""
+
+# From the allocation to the bind
+SCHEDULER_WAKE_DELAY: Final = 0.1
+"""kube-scheduler gets this long to see an allocation. Then the operator updates the pod to requeue it."""
+SCHEDULER_REFUSAL_DELAY: Final = 0.5
+"""Within this time after a change of a claim, kube-scheduler has normally updated `PodScheduled`."""
+SCHEDULER_BEHIND: Final = 1.0
+"""kube-scheduler counts as behind once a pod has been in its queue this long."""
+GUARD_WITHOUT_NOMINATION: Final = 15.0
+"""The operator's entry in `reservedFor` stays this long if kube-scheduler nominates no node."""
+INITIAL_FOLLOW_UP_BACKOFF: Final = 1.0
+"""The pause until a write that leads to the bind is repeated. It doubles up to 64-fold."""
+BOUND_POD_REPAIR_DELAY: Final = 5.0
+"""A bound pod's unallocated claim is allocated after this long. The watch may yet show the pod's end."""
+HAND_OVER_RECHECK: Final = 10.0
+"""A pod that was left to kube-scheduler's allocator is looked at again after this long."""
+
+# Ranking
+LARGE_POD_MEMORY: Final = 25 * 3600.0
+"""Room stays free this long after a pod with several devices has ended. It covers a nightly Job."""
+
+# Reading controllers and templates, which are not watched
+WORKLOAD_READ_FRESH: Final = 5.0
+"""An object is not read again for this long, except just before an eviction."""
+WORKLOAD_READ_RETRY: Final = 30.0
+"""A failed read may be repeated after this long."""
+WORKLOAD_READ_EXPIRY: Final = 120.0
+"""An object is forgotten this long after it was last read."""
+JOB_OWNER_MEMORY: Final = 900.0
+"""A namespace whose Jobs belong to other controllers is remembered this long."""
+
+# Devices that a restarting workload keeps
+RESTART_RESERVATION: Final = 30.0
+"""The devices stay reserved this long after the workload's last progress, plus its minReadySeconds."""
+RESTART_UNTRIED_EXTENSION: Final = 60.0
+"""They stay reserved up to this much longer while a new pod still waits for its first attempt."""
+RESTART_POD_STARTUP: Final = 300.0
+"""A new pod that is bound but not ready counts as progress this long."""
+MAX_RESTART_RESERVATION: Final = 900.0
+"""The reservation ends at the latest this long after an old pod has left the device."""
+
+# Rollouts that cannot finish
+ROLLOUT_POLL: Final = 2.0
+"""The pods of a workload with an unschedulable replica are checked for changes this often."""
+ROLLOUT_REJUDGE: Final = 20.0
+"""A rollout is judged this often while its pods stay the same, because its strategy may have changed."""
+NEW_POD_HELP_WAIT: Final = 15.0
+"""Within this time after a pod's creation, preemption or a scale-up may still begin for it."""
+ROLLOUT_RESULT_PER_POD: Final = 0.1
+"""The result of a simulated rollout is reused this long for each of its pods, so large ones are rare."""
+
+# Unbound pods that give their devices to a pod of higher priority
+GIVING_WAY_DEADLINE: Final = 30.0
+"""The devices stay reserved this long if the allocations of the victims cannot be cleared."""
+GIVING_WAY_RELEASE_RETRY: Final = 1.0
+"""The request to clear a victim's allocation is repeated this often."""
+INITIAL_GIVING_WAY_BACKOFF: Final = 1.0
+"""The back-off of a pod whose victims lost their devices in vain. It doubles with each failure."""
+
+# Preemption
+PLAN_STORE_DELAY: Final = 1.0
+"""A plan without evictions is stored in the pod's status after this long. Most end sooner."""
+PLAN_REQUEST_RETRY: Final = 2.0
+"""An eviction, or a write of a plan, is repeated this often."""
+PLAN_RECHECK: Final = 10.0
+"""The operator checks this often that the preemptor would still fit."""
+INITIAL_EVICTION_BACKOFF: Final = 60.0
+"""A preemptor may evict again after this long, or after `--reopen-after` if that is shorter."""
+RUNNING_WORKLOAD_MEMORY: Final = 900.0
+"""A workload still counts as running this long after its last pod has lost its devices."""
+
+# Repacking
+REPACK_SURVEY_REUSE: Final = 2.0
+"""Pending pods share one list of the devices that can be emptied for this long."""
+EVICTION_IN_FLIGHT: Final = 5.0
+"""A requested eviction may take this long to show up in the watch."""
+REPACK_READ_LIMIT: Final = 10.0
+"""After this long, a search reads no further workloads. The next search begins at other nodes."""
+REPACK_RETRY: Final = 30.0
+"""Repacking is tried this often for a pending pod, because the end of any pod may have made it possible."""
+REPACK_MOVES_WINDOW: Final = 3600.0
+"""The period in which `--repack-moves` counts the moved pods of a namespace."""
+
+# Node groups
+NODE_SAMPLE_REFRESH: Final = 10.0
+"""While no pod is pending, the nodes that serve as models for new nodes are chosen this often."""
