@@ -12,7 +12,20 @@ from typing import Any, Final, cast
 from sharing_affinity.deprecated import first_use
 
 _PACKAGE: Final = "sharing_affinity."
+_PHASES: Final = {
+    "claims": "pod_claims",
+    "candidates": "headroom node_lists node_order reserve",
+    "filters": "attempt bind_order diagnosis hand_over ordinary",
+    "ranking": "avoidance contest demand node_choice packing plain_pods room sample scores thrift warmth "
+    "waste",
+    "refusals": "cordoned corrections hidden outages refusal",
+}
 MOVED: Final = {
+    **{
+        f"engine.placement.{name}": f"engine.placement.{phase}.{name}"
+        for phase, names in _PHASES.items()
+        for name in names.split()
+    },
     "api.objects": "api.meta api.taints api.classes api.claims api.slices api.custom_objects",
     "cli._admission": "manifests.admission",
     "cli._doctor": "checks.doctor.cluster checks.verdicts cli._printing.check_results",
@@ -43,6 +56,7 @@ MOVED: Final = {
     "engine.node_index": "engine.state.node_index",
     "engine.node_order": "engine.placement.candidates.node_order",
     "engine.pending_pods": "engine.queue.pending_pods",
+    "engine.placement.lasting": "engine.state.lasting",
     "engine.pod_claims": "engine.placement.claims.pod_claims",
     "engine.pool_cache": "engine.state.pool_cache",
     "engine.side_effects": "deprecated.side_effects",

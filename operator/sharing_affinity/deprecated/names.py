@@ -45,6 +45,10 @@ _TABLE = {
     },
     ".engine.openings": {".engine.state.node_index": "Place Tally Openings place_of"},
     ".engine.placement": {**_LIMITS, ".engine.placement.placer": "Placer DETAIL"},
+    ".engine.placement.candidates": {
+        ".engine.placement.candidates.devices": "affinity_problem has_spare_devices matching_devices "
+        "ordinary_problem"
+    },
     ".engine.placement.filters.attempt": {".allocator.budget": "MAX_ALL_STEPS MAX_STEPS"},
     ".engine.placement.placer": _LIMITS,
     ".engine.published": {".engine.state.pool_cache": "Refreshed"},

@@ -36,6 +36,7 @@ from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.ranking.plain_pods import ranked_nodes
+from sharing_affinity.engine.placement.ranking.room import shortage
 from sharing_affinity.engine.placement.refusals.hidden import hidden_device
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.releases import Releases
@@ -526,3 +527,8 @@ class Engine:
     def fingerprint(self) -> object:
         """All derived state as one value. Engines that know the same objects have equal fingerprints."""
         return lock_table.fingerprint(self._state)
+
+
+def pods_short_of_room(engine: Engine, driver: str) -> list[PodKey]:
+    """List the pods with several devices of a driver for which too few nodes are free. For ``capacity``."""
+    return sorted({key for pods in shortage(engine._state, driver, 1)[2] for _, _, key in pods})

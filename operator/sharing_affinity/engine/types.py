@@ -236,6 +236,8 @@ class Ranking:
 
     why: str = ""
     nodes: tuple[NodeScore, ...] = ()
+    decided_by: str = ""
+    """The first field of `Rank` in which the first two nodes differ. Empty if the rank did not decide."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.engine import Placed, PodKey
+from sharing_affinity.engine.core import pods_short_of_room
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, Obstacle, Use, by_lock, tally
 from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting
@@ -38,6 +39,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
                 "driver": name or None,
                 **_devices(own),
                 **_never_started(simulation, own),
+                **_short_of_room(simulation, name),
                 **bounds.describe(simulation, name, own),
                 "waiting": _waiting(group for group in waiting if group.driver == name),
                 **_not_shareable(group for group in waiting if group.driver == name),
@@ -66,6 +68,16 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
 def _not_shareable(groups: Iterable[Waiting]) -> JSON:
     found = any(group.finding.variant is Variant.NOT_SHAREABLE for group in groups)
     return {"notShareable": True} if found else {}
+
+
+def _short_of_room(simulation: Simulation, driver: str) -> JSON:
+    """List the pods with several devices for whose sake smaller pods are packed, and may start cold."""
+    engine = simulation.engine
+    if not any(pool.keeps_setting for pool in engine.driver_pools(driver)):
+        return {}
+    options = engine.inventory().options
+    pods = pods_short_of_room(engine, driver) if options.scoring and options.packing else []
+    return {"shortOfRoom": [*map(pod_fields, pods)]} if pods else {}
 
 
 def _won(devices: int, moves: int) -> JSON:

@@ -1,10 +1,13 @@
 """``sharing-affinity capacity`` on files."""
 
+import json
+
 import pytest
 import yaml
 from harness import objects as o
 from harness.capacity import holder
 from harness.commands import Cli
+from harness.warm import Warm
 
 from sharing_affinity.cli._printing.capacity import BAR, bar
 
@@ -88,3 +91,20 @@ def test_bad_input_and_no_access_have_their_exit_codes(cli, crowded):
 )
 def test_a_bar_has_one_length_and_hides_no_part(parts, total, drawn):
     assert bar(parts, total) == f"[{drawn}]"
+
+
+@pytest.mark.parametrize(
+    ("nodes", "keeps", "flags", "is_short"),
+    [(2, True, [], True), (8, True, [], False), (2, False, [], False), (2, True, ["--packing=false"], False)],
+)
+def test_the_pods_that_make_room_short_are_named(cli, nodes, keeps, flags, is_short):
+    w, large = Warm(nodes, keeps=keeps), {"requests": [o.request(count=2)]}
+    w.start("A", app="running", claim=large)
+    w.start("B")
+    w.pod("waiting", "C", claim=large)
+    w.pod("gated", "C", claim=large, schedulingGates=[{"name": "example.com/hold"}])
+    command = "capacity", "-f", cli.file(*w.objects.values()), *flags
+    text = "Room is short for 2 pod(s) with several devices: default/running-0, default/waiting-2."
+    assert (text in " ".join(cli.run(*command)[1].split())) == is_short
+    (driver,) = json.loads(cli.run(*command, "-o", "json")[1])["drivers"]
+    assert [pod["name"] for pod in driver.get("shortOfRoom", ())] == ["running-0", "waiting-2"] * is_short

@@ -36,7 +36,11 @@ def test_simulated_pods_count_for_the_next(cli, spec, flags, used):
 @pytest.mark.parametrize(
     ("spec", "why"),
     [
-        ({}, r"n000 wins for pod default/web-1: packing: .* than n001\n(.*\n)+new locks +0 +1\n"),
+        (
+            {},
+            r"n000 wins for pod default/web-1: packing: .* than n001\n"
+            r"first difference from n001: new locks\n(.*\n)+new locks +0 +1\n",
+        ),
         (
             prefers_node(HOST, "n001"),
             r"n001 wins .* leads n000 in NodeAffinity\n(.*\n)+NodeAffinity +200 +0\n",

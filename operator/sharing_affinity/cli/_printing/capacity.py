@@ -34,6 +34,8 @@ def show(content: JSON, *, wide: bool) -> None:
         _show_bounds(driver, wide)
         if "neverStarted" in driver:
             _show_never_started(driver["neverStarted"], wide)
+        if "shortOfRoom" in driver:
+            _show_short_of_room(driver["shortOfRoom"], wide)
         if "devicesOnly" not in content:
             _show_waiting(driver)
         _show_drains(driver["drains"], wide)
@@ -125,6 +127,13 @@ def _show_never_started(found: JSON, wide: bool) -> None:
     if found["devices"]:
         text += f" Without them, {found['devices']} device(s) would be clean."
     print(formats.wrap(f"{text} For the reason run `explain pod {pods[0]}`."), end="\n\n")
+
+
+def _show_short_of_room(found: Sequence[JSON], wide: bool) -> None:
+    pods = [_pod(pod) for pod in found]
+    listed = ", ".join(pods) if wide else keys.some(pods)
+    text = f"Room is short for {len(pods)} pod(s) with several devices: {listed}."
+    print(formats.wrap(f"{text} Smaller pods leave nodes free, and may miss a warm device."), end="\n\n")
 
 
 def _show_waiting(driver: JSON) -> None:

@@ -26,6 +26,8 @@ def show(pod: str, node: str, ranking: Ranking) -> None:
     if not nodes:
         print()
         return
+    if ranking.decided_by:
+        print(f"first difference from {nodes[1].node}: {ranking.decided_by}")
     rows = [(plugin, *(str(n.scores[plugin]) for n in nodes)) for plugin in nodes[0].scores]
     rows += [("total", *(str(n.total) for n in nodes)), ("new locks", *(str(n.new_locks) for n in nodes))]
     if any(n.cold for n in ranking.nodes):

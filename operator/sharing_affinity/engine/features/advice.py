@@ -21,9 +21,9 @@ from sharing_affinity.engine.features.repacking.coming_room import is_room_comin
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.refusals.lasting import outlast
 from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
 from sharing_affinity.locks import DeviceId

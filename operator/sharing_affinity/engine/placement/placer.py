@@ -40,16 +40,16 @@ from sharing_affinity.engine.placement.claims.pod_claims import (
 )
 from sharing_affinity.engine.placement.filters import bind_order, hand_over
 from sharing_affinity.engine.placement.filters.attempt import Attempt, LiveAttempt
-from sharing_affinity.engine.placement.ranking import node_choice
+from sharing_affinity.engine.placement.ranking import explanation, node_choice
 from sharing_affinity.engine.placement.ranking.warmth import starts
 from sharing_affinity.engine.placement.refusals import refusal
 from sharing_affinity.engine.placement.refusals.cordoned import to_uncordon
-from sharing_affinity.engine.placement.refusals.lasting import is_lasting
 from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.lasting import is_lasting
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import (
     ClaimWrite,
@@ -108,6 +108,10 @@ class Placer:
 
     def decide(self, key: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
         """See :meth:`Engine.decide`. The diagnosis covers ``detail`` nodes without room one by one."""
+        if (
+            key in self._state.large_pods.unbound
+        ):  # the event that woke it, such as a new volume, may let it run
+            self._state.large_pods.changed((key,))
         try:
             pod_claims = self.reader.open(key)
             if not isinstance(pod_claims, PodClaims):
@@ -275,9 +279,9 @@ class Placer:
             return refusal.not_accepted(attempt) or self._refuse(attempt, choice, detail)
         if not winner.victims and (waiting := bind_order.wait(attempt, winner.node)):
             return waiting
-        placed = self._placement(pod_claims, winner.solution, winner.node, now, new_uuid)
+        placed = self._placement(attempt, winner.solution, winner.node, new_uuid)
         if state.options.ranked:
-            placed = replace(placed, ranking=node_choice.ranking(attempt.again(), choice, winner))
+            placed = replace(placed, ranking=explanation.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
 
     def _refuse(self, attempt: Attempt, choice: Choice, detail: int) -> Unplaced:
@@ -298,9 +302,7 @@ class Placer:
             with suppress(Abort):
                 if attempt.fits(node) and (solution := attempt.search(node)) is not None:
                     waiting = bind_order.wait(attempt, node)
-                    return waiting or self._placement(
-                        attempt.pod_claims, solution, node, attempt.now, new_uuid
-                    )
+                    return waiting or self._placement(attempt, solution, node, new_uuid)
         return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), refusal.awaited(attempt), attempt.retry_at())
 
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
@@ -312,7 +314,7 @@ class Placer:
         node = state.nodes.get(pod.node_name)
         solution = attempt.search(node) if node is not None else None
         if node is not None and solution is not None:
-            return self._placement(attempt.pod_claims, solution, node, now, new_uuid)
+            return self._placement(attempt, solution, node, new_uuid)
         finding = Cause.LOST_ALLOCATION(node=pod.node_name)
         return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
@@ -349,12 +351,12 @@ class Placer:
         return NotServed(Reason.NOT_OURS, finding, awaited, now + durations.HAND_OVER_RECHECK)
 
     def _placement(
-        self, pod_claims: PodClaims, solution: Solution, node: Node, now: float, new_uuid: Callable[[], str]
+        self, attempt: Attempt, solution: Solution, node: Node, new_uuid: Callable[[], str]
     ) -> Placed:
         """Turn a solution into the writes of the claims."""
-        timestamp, pod = format_time(now), pod_claims.pod
+        timestamp, pod, pod_claims = format_time(attempt.now), attempt.pod, attempt.pod_claims
         consumer = {"resource": "pods", "name": pod.meta.name, "uid": pod.meta.uid}
-        writes = []
+        writes, warm, cold = [], 0, 0
         for index, (claim, chosen) in enumerate(zip(pod_claims.ours, solution.results, strict=True)):
             selected = [solution.selected[(index, i)] for i in range(len(claim.requests))]
             labels = NO_LABELS
@@ -365,33 +367,16 @@ class Placer:
             content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid, labels)
             results = tuple(map(_recorded, content["devices"]["results"], chosen))
             identity = (*claim.key, claim.meta.uid, claim.meta.resource_version)
-            writes.append(
-                ClaimWrite(*identity, content, Record("", timestamp, results), consumer, claim.finalizers)
-            )
+            record = Record("", timestamp, results)
+            writes.append(ClaimWrite(*identity, content, record, consumer, claim.finalizers))
+            if self._state.last_settings.by_pool:
+                # A start counts for the first claim that gets the device, because one write can fail alone.
+                so_far = starts(self._state, solution._replace(results=solution.results[: index + 1]))
+                if so_far != (warm, cold):
+                    writes[-1] = replace(writes[-1], warm=so_far[0] - warm, cold=so_far[1] - cold)
+                warm, cold = so_far
         after = frozenset(c.meta.uid for c in pod_claims.allocated if c.meta.uid in self._state.assumed)
-        excluded = self._excluded(pod_claims)
-        warm, cold = starts(self._state, solution) if self._state.last_settings.by_pool else (0, 0)
-        if warm or cold:
-            writes = self._with_starts(writes, solution, (warm, cold))
+        excluded, reused = self._excluded(pod_claims), solution.reused
         return Placed(
-            pod.key,
-            pod.meta.uid,
-            node.name,
-            tuple(writes),
-            after,
-            excluded,
-            solution.reused,
-            warm=warm,
-            cold=cold,
+            pod.key, pod.meta.uid, node.name, tuple(writes), after, excluded, reused, warm=warm, cold=cold
         )
-
-    def _with_starts(
-        self, writes: list[ClaimWrite], solution: Solution, total: tuple[int, int]
-    ) -> list[ClaimWrite]:
-        """Count each start for the first claim that gets the device, because one write can fail alone."""
-        firsts = (solution._replace(results=solution.results[:end]) for end in range(1, len(writes)))
-        sums = [(0, 0), *(starts(self._state, part) for part in firsts), total]
-        return [
-            replace(write, warm=after[0] - before[0], cold=after[1] - before[1])
-            for write, before, after in zip(writes, sums, sums[1:], strict=False)
-        ]

@@ -157,8 +157,8 @@ class ClusterState:
         selections = self.holders.selections
         self.scarcity = Scarcity(selections, self.nodes, self.pool_cache, self.classes, self.selectors)
         self.usage.followers.append(selections.pod_counted)
-        self._nodes.followers.append(self.scarcity.node_changed)
-        self._pools.followers.append(self.scarcity.pool_changed)
+        self._nodes.followers += self.scarcity.node_changed, self.large_pods.cluster_changed
+        self._pools.followers += self.scarcity.pool_changed, self.large_pods.cluster_changed
         self.withdrawn = self._pools.withdrawn
         self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale

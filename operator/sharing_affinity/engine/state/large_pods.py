@@ -1,12 +1,14 @@
-"""Lists the pods that run or wait with several devices of one DeviceClass.
+"""Indexes the running and pending pods that need several devices of one DeviceClass on one node.
 
-Nothing is followed before the first question, so only drivers that keep their setting pay for this.
+Placement leaves nodes free for such pods (`placement/ranking/room.py`). A pod counts only if it can run. That
+is checked again when the pod, its claims, a node or a ResourceSlice changes, and when the pod is retried.
+The index is built at its first use, so it costs nothing unless a driver has `keepsSetting`.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 
 from sharing_affinity.api import Claim, Pod
@@ -15,52 +17,66 @@ from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes.usage import keep_sorted
 
 Size = tuple[str, int]
-"""A DeviceClass, and a number of its devices."""
-Requests = tuple[int, int]
-"""The CPU and the memory of a pod."""
+"""The name of a DeviceClass, and how many of its devices a pod requests."""
+LargePod = tuple[int, int, PodKey]
+"""A pod's requests of CPU and of memory, and its namespace and name."""
 ALL: Final = 1 << 16
-"""The number in a request for all devices."""
+"""The device count that stands for ``allocationMode: All``. It is more than any node has."""
 _ENDED: Final = 16
-"""Maximum number of sizes in `LargePods.ended`."""
+"""Maximum number of different device counts to remember after their pods have ended."""
 
 
 class LargePods:
+    """The pods with several devices, by DeviceClass and count. Changes are applied at the next read."""
+
     def __init__(self, pods: Mapping[PodKey, Pod], claims: Mapping[ClaimKey, Claim]) -> None:
         self._pods, self._claims = pods, claims
         self.is_followed = False
         self._changed: set[PodKey] = set()
-        self._sizes: dict[PodKey, list[tuple[Size, Requests]]] = {}
-        self._by_size: dict[Size, list[Requests]] = {}
+        self.unbound: set[PodKey] = set()
+        """The pods with several devices that have no node yet, also those that cannot run."""
+        self._sizes: dict[PodKey, list[tuple[Size, LargePod]]] = {}
+        self._by_size: dict[Size, list[LargePod]] = {}
         self.ended: dict[Size, float] = {}
-        """When a pod of each of the newest sizes last ended."""
+        """By DeviceClass and device count, when the last pod with such a request finished or was deleted."""
 
     def changed(self, pods: Iterable[PodKey]) -> None:
-        """These pods, or their claims, have changed."""
+        """Mark pods to be checked again at the next read. Drop the index if it is no longer being read."""
         self._changed.update(pods)
-        if len(self._changed) > 2 * len(self._pods):  # nobody asks any more
+        if len(self._changed) > 2 * len(self._pods):
             self.is_followed, self._changed, self._sizes, self._by_size = False, set(), {}, {}
+            self.unbound.clear()
+
+    def cluster_changed(self, *_: object) -> None:
+        """Mark the pending pods to be checked again, because a node or its devices have changed."""
+        self._changed |= self.unbound
 
     def ends(self, pod: PodKey, now: float) -> None:
+        """Remember how many devices an ending pod needed, because a similar pod may follow."""
         for size, _ in self._sizes.get(pod, ()):
             self.ended.pop(size, None)
             self.ended[size] = now
         while len(self.ended) > _ENDED:
             del self.ended[next(iter(self.ended))]
 
-    def by_size(self) -> Mapping[Size, Sequence[Requests]]:
-        """The requests of the pods of each size, sorted."""
+    def by_size(self, can_run: Callable[[Pod], bool]) -> Mapping[Size, Sequence[LargePod]]:
+        """Return the pods that ``can_run`` accepts, by DeviceClass and count, sorted by CPU request."""
         changed = self._changed if self.is_followed else self._pods
         self.is_followed, self._changed = True, set()
-        for key in changed:
-            for size, requests in self._sizes.pop(key, ()):
-                keep_sorted(self._by_size, size, requests, -1)
+        for key in sorted(changed):
+            self.unbound.discard(key)
+            for size, large in self._sizes.pop(key, ()):
+                keep_sorted(self._by_size, size, large, -1)
             if (pod := self._pods.get(key)) and pod.claims and not pod.finished and (sizes := self._of(pod)):
-                self._sizes[key] = sizes
-                for size, requests in sizes:
-                    keep_sorted(self._by_size, size, requests, 1)
+                if not pod.node_name:
+                    self.unbound.add(key)
+                if can_run(pod):
+                    self._sizes[key] = sizes
+                    for size, large in sizes:
+                        keep_sorted(self._by_size, size, large, 1)
         return self._by_size
 
-    def _of(self, pod: Pod) -> list[tuple[Size, Requests]]:
+    def _of(self, pod: Pod) -> list[tuple[Size, LargePod]]:
         devices: Counter[str] = Counter()
         for entry in pod.claims:
             claim = self._claims.get((pod.meta.namespace, entry.claim))
@@ -68,5 +84,5 @@ class LargePods:
                 for _, spec in request.alternatives()[:1]:
                     if not spec.admin:
                         devices[spec.device_class] += ALL if spec.mode == "All" else spec.count
-        requests = pod.requests.get("cpu", 0), pod.requests.get("memory", 0)
-        return [(size, requests) for size in devices.items() if size[1] > 1]
+        large = pod.requests.get("cpu", 0), pod.requests.get("memory", 0), pod.key
+        return [(size, large) for size in devices.items() if size[1] > 1]

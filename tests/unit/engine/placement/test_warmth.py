@@ -286,23 +286,21 @@ def test_while_room_is_short_a_pod_takes_a_small_node():
 
 
 @pytest.mark.parametrize(
-    ("subnet", "why"),
+    ("subnet", "field", "why"),
     [
         (
             "s1-0",
-            "warm devices: a device still has the pod's setting, and on n000 one would have to change it",
+            "cold starts",
+            "a device still has the pod's setting, and on n002 one would have to load it",
         ),
-        (
-            "new",
-            "warm devices: the setting that it replaces is less likely to be asked for again "
-            "than that on n000",
-        ),
+        ("new", "replaced setting", "on n001, a setting that is more likely to be needed would be lost"),
     ],
 )
-def test_the_ranking_says_when_warmth_decided(subnet, why):
+def test_the_ranking_says_when_warmth_decided(subnet, field, why):
     w = seasoned(3, ranked=True)
     w.start("s0-0")
-    assert w.ask("job", subnet=subnet).ranking.why == why
+    ranking = w.ask("job", subnet=subnet).ranking
+    assert (ranking.decided_by, ranking.why) == (field, f"warm devices: {why}")
 
 
 def test_the_ranking_says_when_a_whole_node_counted_more():

@@ -8,9 +8,9 @@ from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.plans import Plan, device_names
-from sharing_affinity.engine.placement.refusals.lasting import outlast
 from sharing_affinity.engine.reservations.view import View, expires
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.types import LockPreemption, Preempting
 from sharing_affinity.locks import DeviceId
 

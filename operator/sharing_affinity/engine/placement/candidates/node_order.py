@@ -10,14 +10,14 @@ Without scoring, the first node by name that fits wins. With scoring, :mod:`samp
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain
 from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.allocator.sieve import Sieve, Wish
-from sharing_affinity.api import Claim, Device, KeyMap, Node, Pod, ResourceSlice
+from sharing_affinity.api import Claim, KeyMap, Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.selectors import NodeSelector
 from sharing_affinity.engine.placement.candidates.headroom import limit_on
@@ -28,6 +28,7 @@ from sharing_affinity.engine.state.device_index import Matches
 from sharing_affinity.engine.state.node_index import has_room, with_preferred
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
+from sharing_affinity.pools import PoolDevice
 
 _NOT_SELECTED: Final = Cause.NODE_AFFINITY()
 _BACKOFF_TOPOLOGY: Final = (ZONE, HOSTNAME)
@@ -41,7 +42,7 @@ class Supply(NamedTuple):
 
     packed: Tier
     open: Tier
-    lock: Hashable
+    lock: frozenset[tuple[str, KeyMap]]
     devices: int
     only_joins: bool = False
     """Whether the request needs a lock that exists already."""
@@ -241,53 +242,34 @@ def _sharing_nodes(
             continue
         pool = state.pools[pool_id]
         extraction = reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
-        keys = extraction.keys if isinstance(extraction, Extracted) else None
-        if (
-            keys is None
-            or keys not in place.keys
-            or not has_room(place.keys[keys], alternative.spec.capacity)
-        ):
+        if not isinstance(extraction, Extracted) or (keys := extraction.keys) not in place.keys:
+            continue
+        if not has_room(place.keys[keys], alternative.spec.capacity):
             continue
         locked = [d for d in pool.devices if state.ledger.occupancy((*pool.id, d.name)).keys == keys]
         if preferred:
             holders = ((d, state.ledger.occupancy((*pool.id, d.name)).preferred()) for d in locked)
             locked = [device for device, present in holders if not present.isdisjoint(preferred)]
-        locations = [device.device if device.slice.per_device else device.slice for device in locked]
-        for location in {id(location): location for location in locations}.values():
-            found.update(reaching(state, location))
+        found.update(reaching(state, locked))
     return sorted(found)
 
 
-def reaching(state: ClusterState, location: Device | ResourceSlice) -> Iterable[str]:
-    """The nodes that reach a device, or the devices of a slice."""
-    if location.all_nodes:
-        return state.nodes
-    selector = location.node_selector
-    if selector is None:
-        return (location.node_name,)
-    names = _named(state, selector)
-    nodes = state.nodes
-    return (
-        name
-        for name in (nodes if names is None else names & nodes.keys())
-        if selector.matches(name, nodes[name].labels)
-    )
+def reaching(state: ClusterState, devices: Iterable[PoolDevice]) -> Iterator[str]:
+    """Yield the nodes that have access to these devices. A node may come several times."""
+    nodes, locations = state.nodes, (one.device if one.slice.per_device else one.slice for one in devices)
+    for location in {id(location): location for location in locations}.values():
+        if (selector := location.node_selector) is None:
+            yield from sorted(nodes) if location.all_nodes else (location.node_name,)
+        else:
+            names = nodes if (named := _named(state, selector)) is None else named & nodes.keys()
+            yield from sorted(name for name in names if selector.matches(name, nodes[name].labels))
 
 
 def _all_nodes(state: ClusterState, pod_claims: PodClaims) -> list[str]:
-    found: set[str] = set()
-    for matches in (
-        m
-        for alternatives in pod_claims.alternatives
-        for alternative in alternatives
-        for m in alternative.matches
-    ):
-        for pool_id in (*matches.affinity, *matches.stock):
-            names = {m.node_name for m in state.pools[pool_id].members}
-            if "" in names:
-                return sorted(state.nodes)
-            found |= names
-    return sorted(found)
+    ways = chain.from_iterable(pod_claims.alternatives)
+    pools = (state.pools[pool] for way in ways for matches in way.matches for pool in matches.verdicts)
+    names = {member.node_name for pool in pools for member in pool.members}
+    return sorted(state.nodes if "" in names else names)
 
 
 def allowed_nodes(
@@ -326,42 +308,22 @@ def _named(state: ClusterState, selector: NodeSelector) -> set[str] | None:
     return found
 
 
-def ordered(state: ClusterState, pod: Pod, choice: Choice, now: float) -> Iterator[tuple[Node, bool]]:
-    """The nodes to try, and whether each is a packed one. Nodes that refused the pod, and their neighbours,
-    come last."""
-    nodes = state.nodes
-    first = pod.nominated_node
+def ordered(state: ClusterState, pod: Pod, choice: Choice, now: float) -> Iterator[Node]:
+    """Yield the candidate nodes: the nominated one first, and those that kube-scheduler refused last."""
+    nodes, first = state.nodes, pod.nominated_node
     if first in nodes:
-        yield nodes[first], False
-    names: Iterator[tuple[str, bool]] = (
-        (n, packed) for n, packed in choice.tiers(state.options.scoring) if n != first and n in nodes
-    )
-    if state.node_backoff.of(pod):
-        setback = setbacks(state, pod, now)
-        names = iter(sorted(names, key=lambda entry: setback(nodes[entry[0]])))
-    for name, packed in names:
-        yield nodes[name], packed
+        yield nodes[first]
+    rest = (nodes[name] for name, _ in choice.tiers(state.options.scoring) if name != first and name in nodes)
+    yield from sorted(rest, key=setbacks(state, pod, now)) if state.node_backoff.of(pod) else rest
 
 
 def setbacks(state: ClusterState, pod: Pod, now: float) -> Callable[[Node], tuple[int, bool]]:
-    """A sort key: how often a node refused the pod, and whether it is near one that just did."""
-    failed, domains = state.node_backoff.of(pod), _excluded_domains(state, pod, now)
-    if not failed:
+    """Return a sort key: how often kube-scheduler refused a node, then whether it just did in that zone."""
+    if not (failed := state.node_backoff.of(pod)):
         return lambda _: (0, False)
-    return lambda node: (failed[node.name].times if node.name in failed else 0, _is_near(node, domains))
-
-
-def _excluded_domains(state: ClusterState, pod: Pod, now: float) -> set[tuple[str, str]]:
-    """The zones and hosts of excluded nodes."""
-    excluded = state.node_backoff.of(pod)
-    return {
-        (key, state.nodes[name].labels[key])
-        for name, exclusion in excluded.items()
-        if name in state.nodes and now < exclusion.until
-        for key in _BACKOFF_TOPOLOGY
-        if key in state.nodes[name].labels
-    }
-
-
-def _is_near(node: Node, domains: set[tuple[str, str]]) -> bool:
-    return any((key, node.labels.get(key)) in domains for key in _BACKOFF_TOPOLOGY)
+    excluded = (state.nodes[name] for name in failed if name in state.nodes and now < failed[name].until)
+    near = {(key, node.labels[key]) for node in excluded for key in _BACKOFF_TOPOLOGY if key in node.labels}
+    return lambda node: (
+        failed[node.name].times if node.name in failed else 0,
+        not near.isdisjoint(node.labels.items()),
+    )

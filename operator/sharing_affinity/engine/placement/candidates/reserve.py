@@ -15,6 +15,7 @@ from typing import Final
 from sharing_affinity.api import Node, Pod, RequestSpec
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.api.taints import Taint
 from sharing_affinity.engine.placement.candidates.node_order import allowed_nodes
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.node_index import NodeIndex, Place, has_room
@@ -91,9 +92,10 @@ def _usable(place: Place, spec: RequestSpec) -> tuple[int, int]:
     """The number of a pool's devices that a request could get, and how many of them are clean."""
     if not has_room(place.total, spec.capacity):
         return 0, 0
-    repelling = [
-        is_clean
-        for taints, is_clean in place.tainted
-        if not all(any(own.tolerates(taint) for own in spec.tolerations) for taint in taints)
-    ]
+    repelling = [is_clean for taints, is_clean in place.tainted if repel(taints, spec)]
     return place.devices - len(repelling), place.clean_devices - sum(repelling)
+
+
+def repel(taints: Iterable[Taint], spec: RequestSpec) -> bool:
+    """Check whether a device request fails to tolerate one of these device taints."""
+    return not all(any(one.tolerates(taint) for one in spec.tolerations) for taint in taints)

@@ -20,11 +20,11 @@ from sharing_affinity.api.pod_labels import MAX_CONFIGS
 from sharing_affinity.api.spelling import meant
 from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.placement.refusals.lasting import are_held_for_good
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import Matches, NotReady, Signature, signature
+from sharing_affinity.engine.state.lasting import are_held_for_good
 from sharing_affinity.engine.types import NotServed, PodKey, PoolId, Reason, Unplaced
 from sharing_affinity.extraction import (
     ClaimError,
@@ -395,6 +395,14 @@ class ClaimReader:
             pod_claims.keys[key] = outcome
             self._state.extractor_health.note(pod_claims.ours[index].meta.uid, name, pool, outcome)
         return outcome
+
+    def awaited(self, pod_claims: PodClaims) -> Awaited | None:
+        """Return a queued CEL evaluation that the affinity keys of the pod's claims still wait for."""
+        for way in pod_claims.holding():
+            for pool, _ in self.extractor_sets(way):
+                if isinstance(outcome := self.outcome(pod_claims, pool, way.claim, way.name), Awaited):
+                    return outcome
+        return None
 
     def read_preferred(self, pod_claims: PodClaims, alternative: Alternative, driver: str) -> Awaited | None:
         """Extract the preferred keys of a request into ``pod_claims``, or return a queued evaluation."""

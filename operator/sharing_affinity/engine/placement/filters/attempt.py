@@ -5,13 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
+from math import inf
 
 from sharing_affinity.allocator import NodeError, Problem, Solution
 from sharing_affinity.allocator.budget import Budget
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
-from sharing_affinity.engine.placement.candidates.devices import affinity_problem, has_spare_devices
+from sharing_affinity.engine.placement.candidates.devices import (
+    affinity_problem,
+    has_spare_devices,
+    ordinary_problem,
+)
 from sharing_affinity.engine.placement.candidates.headroom import headroom_of
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.placement.filters import ordinary
@@ -20,10 +25,11 @@ from sharing_affinity.engine.reservations.view import Override, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NodeVerdict
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.locks import DeviceId, Ledger
 from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Unit, Victims
+from sharing_affinity.nodes.usage import Load
 
 IsExcluded = Callable[[DeviceId], object]
 
@@ -99,6 +105,18 @@ class Attempt(NodeFit):
                 self.crowded[node.name] = node
         self.verdicts[node.name] = NodeVerdict(node.name, reason)
         return False
+
+    def fits_if_empty(self, node: Node, *, search: bool) -> bool:
+        """Run the filters, and optionally the device search, as if a node had no pods and no allocations."""
+        state, claims, limits = self.state, self.pod_claims, self.headroom.limits if self.headroom else {}
+        if self.fixed(node) or self.beside(node, Load(), state.usage.load(node.name).pods.values()):
+            return False
+        ours = affinity_problem(state, self.reader, claims, node, self.now)
+        ours = ours._replace(headroom=lambda driver: limits.get(driver, inf))
+        others = ordinary_problem(
+            state, (*claims.others, *ordinary.for_resources(state, self.pod, node)), node
+        )
+        return not search or all(self._budget.search(problem, Ledger()) for problem in (ours, others))
 
     def _setback(self, node: Node) -> Finding | None:
         """Why the pod cannot use a node for a while."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from functools import cache, partial
-from typing import Final, cast
+from typing import Final
 
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import Chosen
@@ -40,7 +40,7 @@ class Avoidance:
     """The second attempt for a pod, after ``first`` has won."""
 
     def __init__(self, attempt: Attempt, first: Winner) -> None:
-        self._state, self._before, self._first = attempt.state, attempt, first
+        self._state, self._first = attempt.state, first
         self._is_avoided = cache(partial(starts_no_pod, attempt.state, now=attempt.now))
         self.attempt = attempt.excluding(self._is_avoided)
 
@@ -49,7 +49,7 @@ class Avoidance:
         return choice._replace(supplies=[[self._narrowed(way) for way in ways] for ways in choice.supplies])
 
     def _narrowed(self, way: Supply) -> Supply:
-        return way.narrowed(cache(partial(self._may_join, cast("Collection[object]", way.lock))))
+        return way.narrowed(cache(partial(self._may_join, way.lock)))
 
     def _may_join(self, locks: Collection[object], name: str) -> bool:
         """Whether a node has a device with one of these locks and some room, on which pods start."""
@@ -68,7 +68,7 @@ class Avoidance:
         """Return the winner of the second attempt, unless rule 4 refuses it."""
         state = self._state
         suspected = map(self._is_suspected, packing.newly_locked(state, winner.solution))
-        if not packing.keeps_reserve(state, self._before.pod, winner.solution) and any(suspected):
+        if not packing.keeps_reserve(self.attempt, winner.solution) and any(suspected):
             return None
         return winner._replace(avoided=self._first.node.name)
 

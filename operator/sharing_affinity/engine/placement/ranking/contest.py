@@ -1,341 +1,299 @@
-"""Chooses among the nodes that fit a pod: by kube-scheduler's scores, :mod:`warmth` and :mod:`packing`.
+"""Finds the feasible node with the best `Rank` for a pod, with as few device searches as possible.
 
-A device search costs far more than a score. So each node enters with the devices that the index promises, and
-only a node that would win is searched. If the search finds less, the nodes are ranked again.
+Searching a node's devices costs far more than scoring it. So each node is first ranked by an optimistic
+estimate from the device index, and only the best node is searched. If the result is worse than the estimate,
+the nodes are ranked again. Among equal nodes, the first by name wins.
+
+A replica takes an unused device only to spread while all of these hold:
+
+1. Its workload is on fewer nodes than --spread-devices.
+2. The share --clean-reserve of the devices stays unused (:mod:`packing`).
+3. No pending pod needs the device (:mod:`demand`).
+
+With LeastAllocated or MostAllocated, free CPU can outweigh a pod's preferences, as in kube-scheduler. A node
+then only has to meet them as well as the node with the best total score. That does not apply while rule 1
+holds for a further replica, or if the driver keeps its setting.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import compress
-from math import inf
 from operator import attrgetter
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from sharing_affinity.allocator import Solution, preference
 from sharing_affinity.api import Claim, Node
-from sharing_affinity.engine.placement.candidates.node_order import Supply
-from sharing_affinity.engine.placement.claims.pod_claims import Alternative
+from sharing_affinity.engine.placement.candidates.node_order import Choice
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import packing
 from sharing_affinity.engine.placement.ranking.demand import Demand
-from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
+from sharing_affinity.engine.placement.ranking.rank import BEFORE_WASTE, Rank, if_locks_were_free
+from sharing_affinity.engine.placement.ranking.sample import ALL_NODES, Sample
 from sharing_affinity.engine.placement.ranking.scores import Scorer, Table
-from sharing_affinity.engine.placement.ranking.warmth import NOTHING, Cost, Warmth, starts, warmth_of
-from sharing_affinity.engine.placement.ranking.waste import Gauge, is_unlimited
+from sharing_affinity.engine.placement.ranking.warmth import NOTHING, Warmth, Ways, starts, warmth_of
+from sharing_affinity.engine.placement.ranking.waste import is_unlimited
 from sharing_affinity.engine.types import NodeScore, PodKey, Waste
 from sharing_affinity.nodes import static_reason
 
 MAX_COMPARED: Final = 16
-"""Maximum number of nodes to search only because they may need fewer new locks."""
+"""Maximum number of further nodes to search because an estimate of a node's devices was too optimistic."""
 _WARM: Final = 2
-"""Nodes to add from each list of `Warmth.draw`. Four times as many for preferences, or several devices."""
+"""Nodes to add to a sample for their loaded settings; fourfold for pods with preferences or many devices."""
 _NAME: Final = attrgetter("meta.name")
 
 
 class Winner(NamedTuple):
+    """The chosen node, the pod's devices there, and the victims that kube-scheduler will preempt."""
+
     node: Node
     solution: Solution
     victims: tuple[PodKey, ...] = ()
     avoided: str = ""
-    """The node whose device would have won, if pods started on it."""
+    """The node that was the first choice, but was passed over because pods fail to start on its device."""
 
 
 @dataclass(slots=True, eq=False)
 class _Entry:
-    """A node with the best choices that it may give. Once it has a ``solution``, the choices are exact."""
+    """The inputs of one node's `Rank`. They are optimistic estimates until its devices are searched."""
 
     node: Node
-    choices: tuple[int, ...]
+    ways: Ways
+    choices: tuple[int, ...]  # for each firstAvailable, the index of the subrequest that gets devices
+    takes_clean: bool
+    locks: int
+    agreement: int
+    scores: tuple[int, int, int] = 0, 0, 0  # missed preferences, PodTopologySpread, and the total
     solution: Solution | None = None
     failed: bool = False
     needed: bool = False
-    """Whether pending pods need the clean devices of the node."""
     waste: Waste | None = None
-    opens: bool | None = None
-    """Whether the pod needs a clean device there. ``None``: this and ``locks`` are not known yet."""
-    locks: int = 0
-    cost: Cost | None = None
+    warmth: Rank | None = None
+    rank: Rank = NOTHING
 
 
 class Contest:
-    """Ranks nodes for one pod. ``supplies`` has the nodes of each alternative of each request.
+    """Ranks the feasible nodes for one pod. ``failing`` names a node with a device on which no pod starts."""
 
-    ``last`` names a node that loses to all others that differ only in their waste."""
-
-    def __init__(
-        self, attempt: Attempt, scorer: Scorer, supplies: Sequence[Sequence[Supply]], last: str = ""
-    ) -> None:
-        self._attempt, self._scorer, self._supplies, self._last = attempt, scorer, supplies, last
-        claims = attempt.pod_claims
-        listed = [r.first_available for claim in claims.ours for r in claim.requests]
-        self._listed = list(compress(supplies, listed))
-        self._first_ways = [(r[0], ways[0]) for r, ways in zip(claims.alternatives, supplies, strict=True)]
+    def __init__(self, attempt: Attempt, choice: Choice, failing: str = "") -> None:
+        state, claims, scorer = attempt.state, attempt.pod_claims, Scorer(attempt)
+        self._attempt, self._scorer, self._choice, self._failing = attempt, scorer, choice, failing
+        self._listed = [r.first_available for claim in claims.ours for r in claim.requests]
+        self._first_ways = [(r[0], s[0]) for r, s in zip(claims.alternatives, choice.supplies, strict=True)]
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
-        self._batch, self._compared = 1, 0
-        limit, used = attempt.state.options.spread_devices, len(scorer.replicas)
+        self._batch, self._compared, self._corrected, self._drawn = 1, 0, 0, 0
+        limit, used = state.options.spread_devices, len(scorer.replicas)
         # Waste draws even the first replica to a node in use, which may be the only one for a pending pod.
-        first = scorer.gauge and scorer.spread and scorer.spreads_by_default
-        self._limited = bool(limit and (used or first) and attempt.state.options.packing)
-        self._spreads = not self._limited or used < limit
+        self._limited = bool(limit and (used or scorer.gauge) and scorer.spread and scorer.spreads_by_default)
+        self._spreads = bool(scorer.spread) and (not self._limited or used < limit)
         self._demand = Demand(attempt)
-        self._warmth = warmth_of(attempt, supplies) if attempt.state.last_settings.by_pool else None
-        self._corrected = 0
-        """How many searches found worse last settings than the index promised."""
-        self._drawn = 0 if len(attempt.state.nodes) > ALL_NODES else inf
-        """Nodes are drawn again at this many corrections. A small cluster has all its nodes scored."""
-        self.agreements: dict[str, int] = {}
-        """By node, the points for preferred keys that :meth:`scores` found."""
-        self.costs: dict[str, Cost] = {}
-        """By node, the costs in settings that it found."""
+        self._warmth = warmth_of(attempt, choice.supplies) if state.last_settings.by_pool else None
+        self._by_total = not (scorer.gauge or self._warmth or (self._limited and self._spreads))
+        self._sharing_saves = bool(scorer.gauge) and not all(is_unlimited(*way) for way in self._first_ways)
 
-    def winner(self, nodes: Iterable[Node]) -> Winner | None:
-        """The best of these nodes that has devices for the pod. Among equals, the first by name."""
-        state, prefers = self._attempt.state, bool(self._attempt.pod_claims.preferred)
-        entries = list(map(self._enter, sorted(nodes, key=_NAME)))
-        while entries := [entry for entry in entries if not entry.failed]:
-            if self._warmth is not None and self._drawn <= self._corrected:
-                entries = self._with_warm(entries, self._warmth)
-            table = self._table(entries)
-            order = self._order(entries, table)
-            best = self._confirm([entries[index] for index in order])
-            if best is not None and (best.solution.new_locks or prefers) and state.options.packing:
-                spreads = self._spreads and bool(self._scorer.spread) and not entries[order[0]].needed
-                spreads = spreads and packing.keeps_reserve(state, self._attempt.pod, best.solution)
-                if spreads and self._limited and (rival := self._demand.rival(best.node, best.solution)):
-                    for entry in entries:
-                        entry.needed |= static_reason(rival, entry.node) is None
-                    continue
-                stated_spread = not self._scorer.spreads_by_default
-                allowed = packing.rivals(table, order[0], stated_spread=stated_spread, reserve=spreads)
-                rivals = [entries[index] for index in order if index in allowed]
-                best = self._most_preferred(rivals) if prefers else self._fewest_locks(rivals)
-            if best is not None:
-                return best
+    def winner(self) -> Winner | None:
+        """Return the best node that has devices for the pod. In a large cluster, a sample is ranked first."""
+        for nodes in Sample(self._attempt, self._scorer, self._choice).batches():
+            entries = list(map(self._estimate, sorted(nodes, key=_NAME)))
+            while entries := [entry for entry in entries if not entry.failed]:
+                if self._warmth is not None and self._drawn <= self._corrected:
+                    entries = self._with_warm(entries, self._warmth)
+                best = self._choose(entries) if len(entries) > 1 else self._confirm(entries)
+                if best is not None and best.solution is not None:
+                    return Winner(best.node, best.solution)
         return None
 
+    def ranked(self, nodes: Iterable[Node]) -> Iterator[tuple[Rank, NodeScore]]:
+        """Yield the exact rank and scores of each of these nodes that has devices, for ``-o wide``."""
+        entries = list(map(self._estimate, sorted(nodes, key=_NAME)))
+        entries = [entry for entry in entries if self._search(entry) or not entry.failed]
+        for entry in entries:
+            entry.waste = self._scorer.gauge.waste(entry.node, entry.ways) if self._scorer.gauge else None
+        self._choose(entries)
+        table = self._table(entries)
+        for index, entry in enumerate(entries):
+            scores = {plugin: column[index] for plugin, column in table.items()}
+            cold = starts(self._attempt.state, entry.solution)[1] if self._warmth and entry.solution else 0
+            yield entry.rank, NodeScore(entry.node.name, scores, entry.locks, entry.waste, cold)
+
+    def meets_preferences(self, winner: Winner, other: Winner) -> bool:
+        """Check that ``winner`` scores at least as well as ``other`` in the preferences of the pod's spec."""
+        choices = [self._choices_at(one.node, one.solution) for one in (other, winner)]
+        table = self._scorer.table([other.node, winner.node], choices)
+        return 1 in packing.rivals(table, 0, stated_spread=not self._scorer.spreads_by_default, reserve=False)
+
+    def _rank(self, entry: _Entry) -> Rank:
+        """Build the sort key of a node from its scores, and from what is known of its devices so far."""
+        missed, spread, total = entry.scores
+        if not self._attempt.state.options.packing:
+            return Rank(total_score=-total)
+        if missed:
+            return Rank(pod_preferences=missed, total_score=-total)
+        scorer, name, waste = self._scorer, entry.node.meta.name, entry.waste
+        warmth = self._warmth_on(entry, self._warmth) if self._warmth else NOTHING
+        shares = self._sharing_saves and not entry.takes_clean
+        return Rank(
+            preferred_keys_before_locks=-entry.agreement if entry.agreement and self._attempt.spare else 0,
+            new_locks=entry.locks,
+            preferred_keys=-entry.agreement,
+            needed_by_pending_pod=entry.needed,
+            cold_starts=warmth.cold_starts,
+            early_spread=-spread if self._spreads and not self._by_total else 0,
+            shares_no_device=not shares,
+            spread_on_shared_devices=(-spread, scorer.replicas.get(name, 0)) if shares else (0, 0),
+            last_whole_node=warmth.last_whole_node,
+            scarce_model=warmth.scarce_model,
+            replaced_setting=warmth.replaced_setting,
+            reused_setting=warmth.reused_setting,
+            failing_device=name == self._failing and scorer.gauge is not None,
+            waste=warmth.waste + (waste.total if waste else 0),
+            spread=-spread if scorer.gauge else 0,
+            total_score=-total,
+            free_devices=waste.free if waste else 0,
+        )
+
+    def _choose(self, entries: Sequence[_Entry]) -> _Entry | None:
+        """Score and rank nodes, and return the best. None: an estimate was wrong, so call this again."""
+        attempt, table, stated_spread = (
+            self._attempt,
+            self._table(entries),
+            not self._scorer.spreads_by_default,
+        )
+        stated = packing.stated(table, stated_spread=stated_spread)
+        totals = list(map(sum, zip(*table.values(), strict=True)))
+        spread = table.get("PodTopologySpread") or [0] * len(entries)
+        enough = stated[totals.index(max(totals))] if self._by_total else max(stated)
+        for index, entry in enumerate(entries):
+            entry.scores = max(enough - stated[index], 0), spread[index], totals[index]
+            entry.rank = self._rank(entry)
+        if not attempt.state.options.packing or not (self._spreads or self._by_total):
+            return self._best(entries)
+        leader = self._best(entries, attrgetter("total_score") if self._by_total else if_locks_were_free)
+        if leader is None or leader.solution is None or not (leader.locks or attempt.pod_claims.preferred):
+            return leader
+        if self._spreads and not leader.needed and packing.keeps_reserve(attempt, leader.solution):
+            if self._limited and (pending := self._demand.rival(leader.node, leader.solution)):
+                for entry in entries:
+                    entry.needed |= static_reason(pending, entry.node) is None
+                return self._choose(entries)
+            rivals = packing.rivals(table, entries.index(leader), stated_spread=stated_spread, reserve=True)
+            for index in set(range(len(entries))) - rivals:
+                entries[index].rank = entries[index].rank._replace(crowds_replicas=True)
+        return self._best(entries)
+
+    def _best(self, entries: Sequence[_Entry], key: Callable[[Rank], Any] | None = None) -> _Entry | None:
+        """Search the devices of the first node in rank order, until a node is still first after its search.
+
+        ``key`` replaces that order. Returns None if a search shows that the nodes must be scored again.
+        """
+        by_rank = attrgetter("rank") if key is None else lambda entry: key(entry.rank)
+        while True:
+            first = min(entries, key=by_rank).rank[BEFORE_WASTE]
+            tied = [entry for entry in entries if entry.rank[BEFORE_WASTE] == first]
+            for entry in tied if len(tied) > 1 else ():
+                if entry.waste is None and self._scorer.gauge is not None:
+                    entry.waste = self._scorer.gauge.waste(entry.node, entry.ways)
+                    entry.rank = self._rank(entry)
+            best = self._confirm(sorted(entries, key=by_rank))
+            if best is None or best.rank[BEFORE_WASTE] <= first:
+                return best
+            self._compared += 1
+            if self._compared > MAX_COMPARED and not self._attempt.pod_claims.preferred:
+                entries = [entry for entry in entries if entry.solution is not None]
+
+    def _confirm(self, order: Sequence[_Entry]) -> _Entry | None:
+        """Search the devices of the first node, and return it. None: the nodes must be scored again.
+
+        After each None, twice as many nodes are searched at once, which limits the rounds of scoring.
+        """
+        unsearched = [entry for entry in order if entry.solution is None] if order[0].solution is None else []
+        if False in [self._search(entry) for entry in unsearched[: self._batch]]:
+            self._batch *= 2
+            return None
+        return order[0]
+
+    def _estimate(self, node: Node) -> _Entry:
+        """Estimate the best devices that a node may give the pod, from the device index alone."""
+        name, claims, ways, choices = (
+            node.meta.name,
+            self._attempt.pod_claims,
+            self._first_ways,
+            self._settled,
+        )
+        if any(self._listed):
+            ways = []
+            for listed, request, own in zip(
+                self._listed, claims.alternatives, self._choice.supplies, strict=True
+            ):
+                index = next((i for i, one in enumerate(own) if name in one.packed or name in one.open), 0)
+                ways.append((request[index], own[index]))
+                choices += (index,) if listed else ()
+        clean = {own.lock: own.devices for _, own in ways if name not in own.packed}
+        locks = sum(clean.values()) - clean.get(frozenset(), 0)  # a request without keys locks nothing
+        agreement = 0
+        # Several requests can also agree with each other, on any node.
+        if claims.preferred and (len(ways) > 1 or name in ways[0][1].liked):
+            agreement = preference.FULL * sum(own.preferred_keys * own.devices for _, own in ways)
+        return _Entry(node, ways, choices + self._hoped, bool(clean), locks, agreement)
+
+    def _search(self, entry: _Entry) -> bool:
+        """Replace a node's estimates by the result of a device search. False: score all nodes again."""
+        solution = entry.solution = self._attempt.search(entry.node)
+        if solution is None:
+            entry.failed, self._corrected = True, min(self._corrected + 1, MAX_COMPARED)
+            return False
+        if (entry.locks, entry.agreement) != (solution.new_locks, solution.agreement):
+            entry.locks, entry.agreement = solution.new_locks, solution.agreement
+            entry.rank = self._rank(entry)._replace(crowds_replicas=entry.rank.crowds_replicas)
+        if estimated := entry.choices:
+            entry.choices = self._choices_at(entry.node, solution)
+        if self._warmth is not None and self._corrected < MAX_COMPARED:
+            found = self._warmth.found(entry.node, solution)
+            if found > self._warmth_on(entry, self._warmth):
+                entry.warmth, self._corrected = found, self._corrected + 1
+                return False
+        return entry.choices == estimated
+
     def _with_warm(self, entries: list[_Entry], warmth: Warmth) -> list[_Entry]:
-        """Add the nodes whose last settings suit best, which a sample may lack. Each correction adds more."""
-        scorer, pod = self._scorer, self._attempt.pod
-        if self._attempt.state.node_backoff.of(pod) or not any(map(self._new_locks, entries)):
+        """Add nodes to a sample whose unused devices have the pod's setting loaded, or a rarely used one."""
+        scorer, state, pod = self._scorer, self._attempt.state, self._attempt.pod
+        if len(state.nodes) <= ALL_NODES or state.node_backoff.of(pod) or not any(e.locks for e in entries):
             return entries
-        self._drawn = self._corrected + 1
+        self._drawn = self._corrected + 1  # each wrong estimate adds further nodes
         prefers = scorer.attractions or pod.preferences.nodes or not scorer.spreads_by_default
         known = {entry.node.meta.name: entry for entry in entries}
         for node in warmth.draw(_WARM * (4 if prefers or warmth.size > 1 else 1)):
-            known.setdefault(node.meta.name, self._enter(node))
+            known.setdefault(node.meta.name, self._estimate(node))
         return [known[name] for name in sorted(known)]
 
-    def _cost(self, entry: _Entry) -> Cost:
-        """What the pod costs in settings on a node. Before the search, the least that is possible."""
-        if entry.cost is None:
-            self._new_locks(entry)
-            if self._warmth is None or (self._warmth.size == 1 and not entry.opens):
-                return NOTHING
-            may_join = self._warmth.size > 1 or len(self._first_ways) > 1
-            entry.cost = self._warmth.promised(entry.node, self._ways(entry), may_join=may_join)
-        return entry.cost
-
-    def _order(self, entries: Sequence[_Entry], table: Table) -> list[int]:
-        """The indexes of the entries, the best first."""
-        if len(entries) == 1:
-            return [0]
-        if self._scorer.gauge is not None:
-            return self._by_waste(entries, table, self._scorer.gauge)
-        totals = list(map(sum, zip(*table.values(), strict=True)))
-        order = sorted(range(len(entries)), key=totals.__getitem__, reverse=True)
-        if self._limited and self._spreads:
-            wishes = packing.wishes(table)
-            order.sort(key=lambda i: (wishes[i][0], not entries[i].needed, wishes[i][1]), reverse=True)
-        if self._warmth is not None:
-            stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
-            spread = table.get("PodTopologySpread") if self._spreads else None
-            costs = list(map(self._cost, entries))
-            order.sort(
-                key=lambda i: (-stated[i], entries[i].needed, costs[i].cold, spread and -spread[i], costs[i])
-            )
-        return order
-
-    def _by_waste(self, entries: Sequence[_Entry], table: Table, gauge: Gauge) -> list[int]:
-        """Waste counts after what the pod states, cold starts, default spreading, new locks and retention."""
-        stated = packing.stated(table, stated_spread=not self._scorer.spreads_by_default)
-        nothing, best = [0] * len(entries), max(stated)
-        spread, storage = table.get("PodTopologySpread", nothing), table.get("VolumeBinding", nothing)
-        saves_nothing = all(is_unlimited(*way) for way in self._first_ways)
-        equals: dict[tuple[bool, int, int, int, tuple[int, ...], float, float], list[int]] = {}
-        has_costs = self._warmth is not None
-        for index, entry in enumerate(entries):
-            if stated[index] == best:  # others can win only after a failed search, which ranks all again
-                locks, replicas = self._new_locks(entry), self._scorer.replicas.get(entry.node.meta.name, 0)
-                # Beyond its limit, default spreading only chooses among the devices that are in use.
-                sharing = (1,) if entry.opens or saves_nothing else (0, -spread[index], replicas)
-                cold, spared, retention, _ = self._cost(entry) if has_costs else NOTHING
-                apart = -spread[index] if self._spreads else 0
-                standing = entry.needed, cold, apart, locks, sharing, spared, retention
-                equals.setdefault(standing, []).append(index)
-
-        def waste_of(index: int) -> tuple[float, ...]:
-            entry = entries[index]
-            if entry.waste is None:
-                entry.waste = gauge.waste(entry.node, self._ways(entry))
-            is_last = entry.node.meta.name == self._last
-            total = entry.waste.total + (entry.cost.waste if entry.cost else 0)
-            return is_last, total, -spread[index], -storage[index], entry.waste.free
-
-        order: list[int] = []
-        fewest = inf
-        for (_, _, _, locks, _, _, _), indexes in sorted(equals.items()):
-            # Later nodes win only by fewer locks, or by preferred keys. The others need no estimate.
-            if len(indexes) > 1 and (locks < fewest or self._attempt.pod_claims.preferred):
-                indexes.sort(key=waste_of)
-            order, fewest = order + indexes, min(fewest, locks)
-        return order + [index for index, score in enumerate(stated) if score < best]
-
-    def _ways(self, entry: _Entry) -> list[tuple[Alternative, Supply]]:
-        """The alternative of each request that the index promises on a node."""
-        if not self._listed:
-            return self._first_ways
-        indexes = [_first_way(ways, entry.node.name) for ways in self._supplies]
-        requests = zip(indexes, self._attempt.pod_claims.alternatives, self._supplies, strict=True)
-        return [(request[index], ways[index]) for index, request, ways in requests]
-
-    def _fewest_locks(self, order: Sequence[_Entry]) -> Winner | None:
-        """As `_confirm`, for the first entry among those with the fewest new locks."""
-        while True:
-            if self._compared >= MAX_COMPARED:
-                order = [entry for entry in order if entry.solution is not None]
-            locks = {entry: self._new_locks(entry) for entry in order}
-            best = self._confirm(sorted(order, key=locks.__getitem__))
-            if best is None or best.solution.new_locks <= min(locks.values()):
-                return best
-            self._compared += 1
-
-    def _most_preferred(self, order: Sequence[_Entry]) -> Winner | None:
-        """As `_fewest_locks`, also by preferred keys. The search ends at a node that none can beat."""
-        spare = self._attempt.spare
-        points = sum(max(way.preferred_keys * way.devices for way in ways) for ways in self._supplies)
-        perfect = preference.rank(preference.FULL * points, 0, spare=spare)
-        liked = [way.liked for ways in self._supplies for way in ways]
-        found: list[tuple[tuple[int, int], int, Winner]] = []
-        for index, entry in sorted(
-            enumerate(order), key=lambda e: all(e[1].node.name not in t for t in liked)
-        ):
-            if entry.solution is None and not self._search(entry) and not entry.failed:
-                return None
-            if (solution := entry.solution) is not None:
-                rank = preference.rank(solution.agreement, solution.new_locks, spare=spare)
-                found.append((rank, index, Winner(entry.node, solution)))
-                if rank <= perfect:
-                    break
-        return min(found)[2]
-
-    def _confirm(self, order: Sequence[_Entry]) -> Winner | None:
-        """Return the first entry, unless a search finds less than was promised.
-
-        After each disappointment twice as many are searched, so that the nodes are not ranked too often.
-        """
-        first = order[0]
-        unsearched = [entry for entry in order if entry.solution is None] if first.solution is None else []
-        kept = [self._search(entry) for entry in unsearched[: self._batch]]
-        if first.solution is not None and all(kept):
-            return Winner(first.node, first.solution)
-        self._batch *= 2
-        return None
-
-    def scores(self, nodes: Iterable[Node]) -> list[NodeScore]:
-        """Search and score all these nodes, for people to read."""
-        entries = [entry for entry in map(self._enter, nodes) if self._search(entry) or not entry.failed]
-        if warmth := self._warmth:
-            self.costs = {e.node.name: warmth.found(e.node, e.solution) for e in entries if e.solution}
-        table = self._table(entries) if entries else {}
-        self.agreements = {e.node.name: e.solution.agreement for e in entries if e.solution is not None}
-        return [
-            NodeScore(
-                entry.node.name,
-                {plugin: column[i] for plugin, column in table.items()},
-                self._new_locks(entry),
-                self._scorer.gauge.waste(entry.node, self._ways(entry)) if self._scorer.gauge else None,
-                starts(self._attempt.state, entry.solution)[1] if self._warmth and entry.solution else 0,
-            )
-            for i, entry in enumerate(entries)
-        ]
-
-    def is_as_wished(self, winner: Winner, rival: Contest, other: Winner) -> bool:
-        """Whether a winner is as good in what the pod states as that of another contest."""
-        choices = [rival._choices_at(*other[:2]), self._choices_at(*winner[:2])]
-        table = self._scorer.table([other.node, winner.node], choices)
-        return 1 in packing.rivals(table, 0, stated_spread=not self._scorer.spreads_by_default, reserve=False)
+    def _warmth_on(self, entry: _Entry, warmth: Warmth) -> Rank:
+        """Return the fields of a node's rank that depend on the settings loaded on its unused devices."""
+        if entry.warmth is None and (entry.takes_clean or warmth.size != 1):
+            entry.warmth = warmth.estimate(entry.node, entry.ways)
+        return entry.warmth or NOTHING
 
     def _table(self, entries: Sequence[_Entry]) -> Table:
         return self._scorer.table([entry.node for entry in entries], [entry.choices for entry in entries])
 
-    def _enter(self, node: Node) -> _Entry:
-        promised = tuple(_first_way(ways, node.name) for ways in self._listed) if self._listed else ()
-        return _Entry(node, self._settled + promised + self._hoped)
-
-    def _new_locks(self, entry: _Entry) -> int:
-        """How many devices the pod locks on a node. Before the search, the least number that is possible."""
-        if entry.opens is None:
-            name = entry.node.meta.name
-            opened = {way.lock: way.devices for _, way in self._ways(entry) if name not in way.packed}
-            entry.opens = bool(opened)
-            opened.pop(frozenset(), None)  # a request without keys locks nothing
-            entry.locks = sum(opened.values())
-        return entry.locks if entry.solution is None else entry.solution.new_locks
-
-    def _search(self, entry: _Entry) -> bool:
-        """Replace the promise of an entry by the result of a search. Returns whether its scores stand."""
-        attempt, promise = self._attempt, entry.choices
-        entry.solution = attempt.search(entry.node)
-        entry.failed = entry.solution is None
-        if entry.solution is not None and promise:
-            entry.choices = self._choices_at(entry.node, entry.solution)
-        if (
-            self._warmth is not None
-            and self._corrected < MAX_COMPARED
-            and self._costs_more(entry, self._warmth)
-        ):
-            self._corrected += 1
-            return False
-        return not entry.failed and entry.choices == promise
-
-    def _costs_more(self, entry: _Entry, warmth: Warmth) -> bool:
-        """Replace the promised cost of an entry by that of its solution, if that is higher."""
-        if entry.solution is None:
-            return True
-        promised = self._cost(entry)
-        entry.cost = max(promised, warmth.found(entry.node, entry.solution))
-        return entry.cost > promised
-
     def _choices_at(self, node: Node, solution: Solution) -> tuple[int, ...]:
         claims = self._attempt.pod_claims
         ordinary = _choices(claims.others, self._attempt.ordinary[node.name]) if self._hoped else ()
-        return self._settled + _choices(claims.ours, solution) + ordinary
+        return (*self._settled, *_choices(claims.ours, solution), *ordinary)
 
     def _allocated_choices(self) -> Iterator[int]:
         for claim in self._attempt.pod_claims.allocated:
-            allocation = self._attempt.state.allocation_of(claim)
-            yield from _indexes(
-                claim, {result.request for result in allocation.results} if allocation else set()
-            )
+            if allocation := self._attempt.state.allocation_of(claim):
+                yield from _indexes(claim, {result.request for result in allocation.results})
 
 
-def _first_way(ways: Sequence[Supply], node: str) -> int:
-    return next((index for index, way in enumerate(ways) if node in way.packed or node in way.open), 0)
-
-
-def _choices(claims: Sequence[Claim], solution: Solution) -> tuple[int, ...]:
-    return tuple(
-        index
-        for claim, results in zip(claims, solution.results, strict=True)
-        for index in _indexes(claim, {chosen.leaf.name for chosen in results})
-    )
+def _choices(claims: Sequence[Claim], solution: Solution) -> Iterator[int]:
+    for claim, results in zip(claims, solution.results, strict=True):
+        yield from _indexes(claim, {chosen.leaf.name for chosen in results})
 
 
 def _indexes(claim: Claim, allocated: set[str]) -> Iterator[int]:
-    """Yield, for each firstAvailable of a claim, the index of the alternative that has devices."""
+    """Yield, for each firstAvailable of a ResourceClaim, the index of the subrequest that got devices."""
     for request in claim.requests:
         if request.first_available:
             yield from (i for i, (name, _) in enumerate(request.alternatives()) if name in allocated)

@@ -1,95 +1,110 @@
-"""Says whether a pod has to leave room for larger ones, which need more devices of one node.
+"""Decides whether a pod must leave nodes free for larger pods, which need more devices of one node.
 
-Pods that run or wait now stand for those to come. Room is *short* for a size of pod
+Running and pending pods stand for those to come. A pending pod counts only if it could run on an empty node.
+Room is *short* for pods with a given number of devices
 
-* that needs over half of a node: while no more than two nodes have room for each pod of at least that size;
-* that needs less: while no more than two nodes have room at all.
+* if they need over half of a node: while at most two nodes have room for each pod of at least that size;
+* otherwise: while at most two nodes have room at all.
 
-A pod's own size counts too, if several types of node are large enough and some node is partly in use.
+The pod's own size counts too, if several types of node are large enough and some node is partly in use.
 
-While room is not short, a cold start still avoids the last whole node if a larger pod has ended within a day,
-or if that node has few of the clean devices. Otherwise a small cluster would lack devices for its settings.
+Even while room is not short, a pod that must load its setting avoids the last node without allocated devices.
+That holds for a day after a larger pod has ended, and while the node has under an eighth of the unused
+devices. Without these limits, a small cluster would keep reloading settings beside an idle node.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from functools import partial
 from typing import Final
 
 from sharing_affinity.api import Node
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.state.large_pods import ALL, Requests
+from sharing_affinity.engine.placement.filters.empty_node import can_run
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.large_pods import ALL, LargePod
 
 _SPARE: Final = 2
-_NOT_SHORT: Final = 0, (0, 0)
 _FEW: Final = 8
-"""A node has few of the clean devices if there are over this many times as many."""
+"""The last unused node is left free if the cluster has over this many times as many unused devices."""
 
 
 class Room:
-    """For a pod with ``size`` devices of these drivers, of which ``clean`` are without a holder."""
+    """Says which nodes one pod should leave to pods that need more devices.
+
+    The pod needs ``size`` devices of these ``drivers``. ``clean`` matching devices have no allocation.
+    """
 
     def __init__(self, attempt: Attempt, drivers: Collection[str], size: int, clean: int) -> None:
         self._state, self._now = attempt.state, attempt.now
         self._drivers, self._size, self._clean = drivers, size, clean
-        self._state.fill.refresh()
         self._kept: dict[int, bool] = {}
-        self.short_for, self._largest = max(map(self._short_for, drivers))
-        """The largest size of pod for which room is short, or 0, and the largest requests of such a pod."""
+        self.short_for, self._largest = max(shortage(self._state, one, size)[:2] for one in drivers)
+        """The device count of the largest pods that lack free nodes, or 0, and their CPU and memory."""
 
     def suits_largest(self, node: Node) -> bool:
-        """Check whether an empty node would have the CPU and memory for the largest pod that lacks room."""
+        """Check that a node's allocatable CPU and memory suffice for the largest pod that lacks nodes."""
         cpu, memory = self._largest
         return node.allocatable.get("cpu", 0) >= cpu and node.allocatable.get("memory", 0) >= memory
 
     def of(self, node: str) -> tuple[int, bool]:
-        """The number of a node's devices, and whether all are clean."""
+        """Return how many devices of the pod's drivers a node has, and whether none of them is allocated."""
         for devices in self._state.fill.of.get(node, ()):
             if devices.type.driver in self._drivers:
                 return devices.type.devices, devices.clean == devices.type.devices
         return 0, False
 
     def keeps_whole(self, node: str) -> bool:
-        """Check whether a cold start has to leave a node alone if it can."""
+        """Check whether this is the last node without allocated devices, and should stay free."""
         size, is_whole = self.of(node)
         if is_whole and size not in self._kept:
             self._kept[size] = self._keeps_last(size)
         return is_whole and self._kept[size]
 
     def _keeps_last(self, size: int) -> bool:
-        if size <= self._size or sum(self._whole(one, size) for one in self._drivers) > 1:
+        if size <= self._size or sum(_whole(self._state, one, size) for one in self._drivers) > 1:
             return False
         return self._clean > _FEW * size or any(
             devices > self._size
             and self._now < seen + durations.LARGE_POD_MEMORY
-            and any(self._matches(name, d) for d in self._drivers)
+            and any(_matches(self._state, name, d) for d in self._drivers)
             for (name, devices), seen in self._state.large_pods.ended.items()
         )
 
-    def _matches(self, device_class: str, driver: str) -> bool:
-        known = self._state.classes.get(device_class)
-        return known is not None and self._state.device_index.may_match(known, driver)
 
-    def _whole(self, driver: str, size: int) -> int:
-        types = self._state.fill.whole.items()
-        return sum(len(names) for one, names in types if one.driver == driver and one.devices >= size)
+def shortage(
+    state: ClusterState, driver: str, own: int
+) -> tuple[int, tuple[int, ...], list[Sequence[LargePod]]]:
+    """Find the largest pods for which too few nodes are free, among those with more devices than ``own``.
 
-    def _short_for(self, driver: str) -> tuple[int, Requests]:
-        state, pods = self._state, dict[int, list[Sequence[Requests]]]()
-        if not (by_size := state.large_pods.by_size()):
-            return _NOT_SHORT
-        nodes = state.fill.sizes(driver)
-        largest = max(nodes, default=0)
-        for (name, size), requests in by_size.items():
-            if self._matches(name, driver):
-                pods.setdefault(largest if size >= ALL else size, []).append(requests)
-        at_least, smallest = 0, self._size + 1
-        if sum(one >= self._size for one in nodes) > 1 and state.fill.some_in_use(driver, 1, 0, 1):
-            smallest = self._size
-        for size in sorted((size for size in pods if smallest <= size <= largest), reverse=True):
-            at_least += sum(map(len, pods[size]))
-            wanted = _SPARE * at_least if any(size <= one < 2 * size for one in nodes) else _SPARE
-            if self._whole(driver, size) + len(state.fill.some_in_use(driver, size, 0, wanted + 1)) <= wanted:
-                return size, max(requests[-1] for requests in pods[size])
-        return _NOT_SHORT
+    Returns their device count or 0, the CPU and memory of the largest, and all pods with at least that count.
+    """
+    state.fill.refresh()
+    if not (by_size := state.large_pods.by_size(partial(can_run, state, {}))):
+        return 0, (), []
+    nodes, pods = state.fill.sizes(driver), dict[int, list[Sequence[LargePod]]]()
+    largest = max(nodes, default=0)
+    for (name, size), found in by_size.items():
+        if _matches(state, name, driver):
+            pods.setdefault(largest if size >= ALL else size, []).append(found)
+    at_least, smallest = [], own + 1
+    if sum(one >= own for one in nodes) > 1 and state.fill.some_in_use(driver, 1, 0, 1):
+        smallest = own
+    for size in sorted((size for size in pods if smallest <= size <= largest), reverse=True):
+        at_least += pods[size]
+        wanted = _SPARE * sum(map(len, at_least)) if any(size <= one < 2 * size for one in nodes) else _SPARE
+        if _whole(state, driver, size) + len(state.fill.some_in_use(driver, size, 0, wanted + 1)) <= wanted:
+            return size, max(found[-1] for found in pods[size])[:2], at_least
+    return 0, (), []
+
+
+def _matches(state: ClusterState, device_class: str, driver: str) -> bool:
+    known = state.classes.get(device_class)
+    return known is not None and state.device_index.may_match(known, driver)
+
+
+def _whole(state: ClusterState, driver: str, size: int) -> int:
+    types = state.fill.whole.items()
+    return sum(len(names) for one, names in types if one.driver == driver and one.devices >= size)

@@ -83,8 +83,7 @@ class Sample:
                 yield from self._joining(choice.supplies[0][0], small)
             if not small:
                 yield self._draw()
-        rest = (node for node, _ in ordered(state, self._pod, choice, now))
-        for _, nodes in groupby(rest, setbacks(state, self._pod, now)):
+        for _, nodes in groupby(ordered(state, self._pod, choice, now), setbacks(state, self._pod, now)):
             names = (node.name for node in nodes)
             while batch := self._take(names, ALL_NODES, len(state.nodes)):
                 yield batch

@@ -1,16 +1,18 @@
-"""Ranks nodes by the last settings of their clean devices, for drivers that keep their setting.
+"""Prefers devices that still have the pod's setting loaded, for drivers with `keepsSetting`.
 
-A clean device is *warm* for a request that has its last setting, and else *cold*. A node is better with fewer
-cold starts. Among equals, the best one replaces the setting with the least retention
-(:mod:`~sharing_affinity.engine.state.last_settings`), or else uses the warm device with the most, so that
-spare copies of a setting age.
+Loading a setting, such as a model or a bitstream, takes time. An unused device is *warm* for a request with
+the setting that it had last, and else *cold*. Its *retention* says how often and how recently that setting
+was used. This module fills the fields of `Rank` for cold starts, scarce device models and retention. A device
+of a model that other claims need more counts as cold, so that no warm start draws a pod to it.
 
-The devices of a model that other pods need more count as cold, and come last.
+Following warm devices scatters pods over the nodes. So these rules are off while pods with more devices lack
+free nodes (:mod:`room`). Only `Rank.waste` is adjusted then, in devices:
 
-All that scatters pods, and larger ones need whole nodes. So a cold start may have to leave the last whole
-node. While :mod:`room` is short, :mod:`waste` decides instead, with additions: a warm device is worth a
-little, except on a whole node. A node with enough devices for the larger pods costs more, and more again if
-it also has the CPU and memory for the largest. The larger pods themselves get only the first addition.
+* -0.1 for a warm start, unless the node is unused and has enough devices for the larger pods;
+* +0.2 for a node with enough devices for them;
+* +0.5 more if it also has the CPU and memory for the largest of them.
+
+The larger pods themselves get only the -0.1.
 """
 
 from __future__ import annotations
@@ -18,18 +20,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import chain, islice
-from math import inf
-from typing import Final, NamedTuple, cast
+from typing import Final
 
 from sharing_affinity.allocator import Solution
-from sharing_affinity.api import KeyMap, Node, RequestSpec
+from sharing_affinity.api import Node
 from sharing_affinity.api.last_settings import setting_of
-from sharing_affinity.api.taints import Taint
 from sharing_affinity.engine.placement.candidates.node_order import Supply, reaching
+from sharing_affinity.engine.placement.candidates.reserve import repel
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import waste
 from sharing_affinity.engine.placement.ranking.packing import newly_locked
+from sharing_affinity.engine.placement.ranking.rank import Rank
 from sharing_affinity.engine.placement.ranking.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.large_pods import ALL
@@ -39,32 +41,18 @@ from sharing_affinity.pools import PoolId
 _WARM: Final = 0.1
 _LARGE_NODE: Final = 0.2
 _LARGEST_NODE: Final = 0.5
-"""The additions to waste, in devices. They come from the trace of `bench trace waiting`."""
+"""The bonus and the two surcharges of the module's docstring, in devices. Tuned by `bench trace waiting`."""
 _PRESSURE_STEP: Final = 0.5
-"""Models whose pressures differ by less count as equally scarce."""
+"""Device models count as equally scarce if their ratios of demand to supply differ by less than this."""
 _PATIENCE: Final = 100
-"""Maximum number of nodes of one list to try for one draw."""
+"""Maximum number of nodes to filter from one index list, each time that nodes are added to the sample."""
 
 Ways = Sequence[tuple[Alternative, Supply]]
-
-
-class Cost(NamedTuple):
-    """What a node costs a pod in settings. Less is better."""
-
-    cold: int = 0
-    spared: float = 0
-    """Steps of pressure on the node's model. Infinite for a last whole node that has to stay so."""
-    retention: float = 0.0
-    """That of the setting which is replaced. For a warm start, the negative of the device's."""
-    waste: float = 0.0
-    """What is added to the waste while room is short. The other fields are 0 then."""
-
-
-NOTHING: Final = Cost()
+NOTHING: Final = Rank()
 
 
 def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
-    """Count the warm and the cold starts of a solution."""
+    """Count the unused devices of an allocation that have its setting loaded, and those that do not."""
     are_warm = [
         state.last_settings.of(one.candidate.id).keys == setting_of(one.keys)
         for one in newly_locked(state, solution)
@@ -74,7 +62,7 @@ def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
 
 
 def warmth_of(attempt: Attempt, supplies: Sequence[Sequence[Supply]]) -> Warmth | None:
-    """``None``: no last setting can make a difference for the pod."""
+    """Return the scorer for loaded settings, or None if they cannot affect the node of this pod."""
     requests = chain.from_iterable(attempt.pod_claims.alternatives)
     ways = zip(requests, chain.from_iterable(supplies), strict=True)
     keeping = [(way, own) for way, own in ways if own.lock and way.matches[0].where.clean_settings]
@@ -82,12 +70,15 @@ def warmth_of(attempt: Attempt, supplies: Sequence[Sequence[Supply]]) -> Warmth 
 
 
 class Warmth:
-    """``ways`` are the alternatives that may get a clean device of such a driver."""
+    """Scores nodes for one pod by the settings that are still loaded on their unused devices.
+
+    ``ways`` are the device requests that match a driver with `keepsSetting`, with their candidate nodes.
+    """
 
     def __init__(self, attempt: Attempt, ways: Ways) -> None:
         self._attempt, self._state, self._ways = attempt, attempt.state, ways
         self._settings = {
-            id(way): {(driver, setting_of(keys)) for driver, keys in _locks(own)} for way, own in ways
+            id(way): {(driver, setting_of(keys)) for driver, keys in own.lock} for way, own in ways
         }
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
         requests = attempt.pod_claims.alternatives
@@ -101,7 +92,7 @@ class Warmth:
     # --- the nodes to look at ---
 
     def draw(self, each: int) -> Iterator[Node]:
-        """Yield the next nodes that fit: ``each`` with a warm device, and with the least retention."""
+        """Yield more feasible nodes: ``each`` with the pod's setting loaded, and with the least used one."""
         nodes, fits = self._state.nodes, self._attempt.fits
         for names, supply in self._lists:
             known = (
@@ -122,17 +113,12 @@ class Warmth:
 
     def _nodes_of(self, pools: Iterable[PoolId]) -> Iterator[str]:
         for pool in map(self._state.pools.__getitem__, pools):
-            if pool.node_name:
-                yield pool.node_name
-            else:
-                places = (one.device if one.slice.per_device else one.slice for one in pool.devices)
-                for place in {id(place): place for place in places}.values():
-                    yield from sorted(reaching(self._state, place))
+            yield from (pool.node_name,) if pool.node_name else reaching(self._state, pool.devices)
 
-    # --- their costs ---
+    # --- their ranks ---
 
-    def promised(self, node: Node, ways: Ways, *, may_join: bool) -> Cost:
-        """The least cost that the index allows. ``may_join``: a lock there may have room for a request."""
+    def estimate(self, node: Node, ways: Ways) -> Rank:
+        """Rank a node by the best loaded settings that the pod could get there, without a device search."""
         warm: list[float] = []
         cold: list[float] = []
         taken: set[tuple[str, str]] = set()
@@ -141,16 +127,16 @@ class Warmth:
             if (settings := self._settings.get(id(way))) is None:
                 continue
             known, spec, ranked = way.matches[0].where.places, way.spec, []
-            joins = may_join and node.meta.name in supply.packed
+            joins = (self.size > 1 or len(ways) > 1) and node.meta.name in supply.packed
             wanted = 0 if spec.mode == "All" else spec.count
             for one in pools:
                 driver, pool = one.pool.id
                 if (place := known.get((driver, pool))) is None:
                     continue
                 wanted += place.devices if spec.mode == "All" else 0
-                wanted -= sum(place.locked.get(keys, 0) for _, keys in _locks(supply)) if joins else 0
+                wanted -= sum(place.locked.get(keys, 0) for _, keys in supply.lock) if joins else 0
                 for (retention, keys), name, taints in place.settings:
-                    if (pool, name) not in taken and not (taints and _repel(taints, spec)):
+                    if (pool, name) not in taken and not (taints and repel(taints, spec)):
                         is_cold = (driver, keys) not in settings
                         ranked.append((is_cold, retention if is_cold else -retention, pool, name))
             ranked.sort()
@@ -158,10 +144,10 @@ class Warmth:
                 (cold if is_cold else warm).append(retention)
                 taken.add((pool, name))
             cold += [0.0] * (wanted - len(ranked))  # devices of pools that keep no setting
-        return self._cost(node, warm, cold)
+        return self._rank(node, warm, cold)
 
-    def found(self, node: Node, solution: Solution) -> Cost:
-        """The cost of the devices that a search has found."""
+    def found(self, node: Node, solution: Solution) -> Rank:
+        """Rank a node by the settings that are loaded on the devices which the search chose for the pod."""
         warm: list[float] = []
         cold: list[float] = []
         for one in newly_locked(self._state, solution):
@@ -171,31 +157,33 @@ class Warmth:
                     warm.append(-last.retention)
                 else:
                     cold.append(last.retention)
-        return self._cost(node, warm, cold)
+        return self._rank(node, warm, cold)
 
-    def _cost(self, node: Node, warm: Sequence[float], cold: Sequence[float]) -> Cost:
+    def _rank(self, node: Node, warm: Sequence[float], cold: Sequence[float]) -> Rank:
         if not warm and not cold:
             return NOTHING
         name, count = node.meta.name, len(warm) + len(cold)
         if self._room.short_for == self.size:
-            return Cost(waste=-_WARM * len(warm) / count)
+            return Rank(waste=-_WARM * len(warm) / count)
         if larger := self._room.short_for:
             size, is_whole = self._room.of(name)
             share = 0 if is_whole and size >= larger else len(warm) / count
             needed = _LARGE_NODE + _LARGEST_NODE * self._room.suits_largest(node) if size >= larger else 0
-            return Cost(waste=needed - _WARM * share)
+            return Rank(waste=needed - _WARM * share)
         steps = 0.0
         for pressures, least in self._pressures:
             steps += max(pressures.on(name) - least, 0) // _PRESSURE_STEP
-        if steps:
-            return Cost(count, steps, max(cold) if cold else min(warm))
-        if not cold:
-            return Cost(0, 0, min(warm))
-        return Cost(len(cold), inf if self._room.keeps_whole(name) else 0, max(cold))
+        return Rank(
+            cold_starts=count if steps else len(cold),
+            last_whole_node=bool(cold) and not steps and self._room.keeps_whole(name),
+            scarce_model=steps,
+            replaced_setting=max(cold) if cold else 0,
+            reused_setting=0 if cold else min(warm),
+        )
 
     @cached_property
     def _pressures(self) -> list[tuple[Pressures, float]]:
-        """For each driver with scarce models, also the least pressure on a model that the pod accepts."""
+        """List each driver's demand by device model, and the lowest demand for a model the pod accepts."""
         known = self._state.scarcity.pressures() if waste.counts(self._attempt) else {}
         found, matching = [], [way.matches[0].where.nodes for way, _ in self._ways]
         for pressures in filter(None, map(known.get, self._drivers)):
@@ -207,11 +195,3 @@ class Warmth:
 
 def _devices(way: Alternative) -> int:
     return ALL if way.spec.mode == "All" else way.spec.count
-
-
-def _locks(supply: Supply) -> frozenset[tuple[str, KeyMap]]:
-    return cast("frozenset[tuple[str, KeyMap]]", supply.lock)
-
-
-def _repel(taints: Sequence[Taint], spec: RequestSpec) -> bool:
-    return not all(any(one.tolerates(taint) for one in spec.tolerations) for taint in taints)

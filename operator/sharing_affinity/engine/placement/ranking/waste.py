@@ -16,12 +16,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import inf, sqrt
-from typing import Final, cast
+from typing import Final
 
 from sharing_affinity.allocator import capacity
 from sharing_affinity.allocator.capacity import DEVICE
 from sharing_affinity.allocator.sieve import Stock
-from sharing_affinity.api import KeyMap, Node
+from sharing_affinity.api import Node
 from sharing_affinity.engine.placement.candidates.node_order import Supply, is_local
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
@@ -183,7 +183,7 @@ class Gauge:
 def _room(place: Place, supply: Supply, share: int) -> int:
     """The free part of the device that a request gets: one with its lock, or else a clean one."""
     room = DEVICE
-    for _, keys in cast("frozenset[tuple[str, KeyMap]]", supply.lock) or (("", ()),):
+    for _, keys in supply.lock or (("", ()),):
         for name, (left, _) in place.keys[keys].items() if keys in place.keys else ():
             if name in place.total and (total := place.total[name][0]):
                 room = min(room, DEVICE * left // total)

@@ -16,7 +16,6 @@ from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.state.stuck import Stuck, stuck_on, suspect_devices
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
@@ -32,7 +31,8 @@ def examine_down_nodes(attempt: Attempt, detail: int) -> None:
     state, verdicts = attempt.state, attempt.verdicts
     if not (names := [name for name in verdicts.keys() & state.down_nodes if verdicts[name].reason == _DOWN]):
         return
-    _await_keys(attempt)
+    if awaited := attempt.reader.awaited(attempt.pod_claims):  # so far, only usable nodes were waited for
+        raise NotReady(hints.evaluated(*awaited))
     probe, would_help = attempt.again(), False
     for name in sorted(names):
         # It has no other taint that keeps the pod away, or its reason would not be `NODE_DOWN`.
@@ -44,15 +44,6 @@ def examine_down_nodes(attempt: Attempt, detail: int) -> None:
             would_help |= verdicts[name].reason == _DOWN
         elif not would_help:
             verdicts[name] = NodeVerdict(name, Cause.CLOSED())
-
-
-def _await_keys(attempt: Attempt) -> None:
-    """Wait for all extractors. A placement has waited only for those of the pools in the pod's reach."""
-    reader, claims = attempt.reader, attempt.pod_claims
-    for way in claims.holding():
-        for pool, _ in reader.extractor_sets(way):
-            if isinstance(outcome := reader.outcome(claims, pool, way.claim, way.name), Awaited):
-                raise NotReady(hints.evaluated(*outcome))
 
 
 def _if_it_were_up(probe: Attempt, node: Node) -> NodeVerdict:

@@ -1,0 +1,53 @@
+"""The order of the feasible nodes for one pod: the whole placement policy, as one sort key.
+
+A device without allocated claims is *clean*. Its first claim *locks* it to that claim's setting, such as a
+subnet, and only claims with the same setting can then share it. Some drivers leave the setting loaded
+afterwards (`keepsSetting`). A clean device is then *warm* for claims with that setting, and else *cold*.
+*Default spreading* is the PodTopologySpread score of replicas that have no topologySpreadConstraints.
+
+:mod:`contest` fills the fields, and :mod:`explanation` names the first one in which two nodes differ.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+
+class Rank(NamedTuple):
+    """The sort key of a feasible node. Less is better, and the first field that differs decides.
+
+    A rule that does not apply leaves its field 0. Scores are negated. Equal nodes are ordered by name.
+    """
+
+    pod_preferences: int = 0  # missed score in preferred affinity, ScheduleAnyway, taints and firstAvailable
+    crowds_replicas: bool = False  # worse default spreading than on a node where the pod may lock a device
+    preferred_keys_before_locks: int = 0  # `preferred_keys`, while --clean-reserve allows a further lock
+    new_locks: int = 0  # clean devices that the pod locks
+    preferred_keys: int = 0  # score for sharing devices with claims that have the pod's preferred values
+    needed_by_pending_pod: bool = False  # a pending pod needs the node's clean devices (demand.py)
+    cold_starts: int = 0  # clean devices that are cold, or of a scarce model (warmth.py)
+    early_spread: int = 0  # PodTopologySpread, until the replicas are on --spread-devices nodes
+    shares_no_device: bool = False  # the pod saves no device by sharing one
+    spread_on_shared_devices: tuple[int, int] = (0, 0)  # PodTopologySpread, then the replicas on the node
+    last_whole_node: bool = False  # a cold start on the last node whose devices are all clean (room.py)
+    scarce_model: float = 0  # how much more other claims need this device model than the pod's other models
+    replaced_setting: float = 0  # how often and how recently the setting that a cold start unloads was used
+    reused_setting: float = 0  # the same as a score for a warm start, so that spare copies fall out of use
+    failing_device: bool = False  # the node has a device on which no pod starts (avoidance.py)
+    waste: float = 0  # devices that become harder to use (waste.py), with the surcharges of warmth.py
+    spread: int = 0  # PodTopologySpread, with the scoring strategy LeastStranded
+    total_score: int = 0  # all of kube-scheduler's score plugins; the only field with --packing=false
+    free_devices: float = 0  # what the pod leaves free on the node
+
+
+BEFORE_WASTE: Final = slice(Rank._fields.index("waste"))
+"""The cheap fields of a `Rank`. Waste is estimated only for nodes that tie in all of them."""
+
+
+def if_locks_were_free(rank: Rank) -> tuple[object, ...]:
+    """Return the sort key that finds the best node for spreading a replica, even if it needs an extra device.
+
+    If the replica may take that device, nodes with a lower spreading score get `Rank.crowds_replicas`.
+    """
+    spreading = rank.pod_preferences, rank.needed_by_pending_pod, rank.cold_starts, rank.early_spread
+    return spreading, rank.new_locks, rank
