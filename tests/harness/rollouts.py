@@ -9,6 +9,7 @@ from sharing_affinity.api.reader import format_time
 from sharing_affinity.engine.features.rollouts.stalls import Stalls
 
 BY_DEVICE = {DELETE_BY_DEVICE_ANNOTATION: "true"}
+OUTRANKED = "; keep the old pods running: a pending pod of higher priority could take their devices"
 
 
 def nodes(*names, devices=("eth1",), slots="4"):

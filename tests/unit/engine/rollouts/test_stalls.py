@@ -7,6 +7,7 @@ from harness.placements import Zones
 from harness.rollout_dumps import rolling
 from harness.rollouts import (
     BY_DEVICE,
+    OUTRANKED,
     Rolling,
     annotate,
     down,
@@ -47,7 +48,7 @@ def test_a_device_that_is_closed_for_a_pod_of_higher_priority_is_not_counted_on(
     world = full(2, mode="close")
     world.start("waiter", "w", 1)
     assert world.closed() == {"eth1": "waiter"}
-    assert remedies(world) == ["add 3 clean device(s)"]
+    assert remedies(world) == ["add 3 clean device(s)" + OUTRANKED]
 
 
 def test_the_devices_that_other_pending_pods_would_take_are_counted():

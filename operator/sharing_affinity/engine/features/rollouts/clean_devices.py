@@ -40,15 +40,20 @@ class Need(NamedTuple):
     """How many such pods fit on a node."""
 
 
+def equal_pending_pods(state: ClusterState, without: Collection[Hashable] = ()) -> list[list[Pod]]:
+    """Group the pods that wait for devices in the order of the queue, ``without`` some workloads."""
+    equal: dict[Hashable, list[Pod]] = defaultdict(list)
+    for pod in map(state.pods.__getitem__, state.pending.in_order()):
+        if not pod.node_name and service_of(pod) not in without and state.open_claims(pod):
+            equal[likeness(state, pod.key)].append(pod)
+    return list(equal.values())
+
+
 def rivals_of(
     state: ClusterState, placer: Placer, rollouts: Sequence[Rollout], nodes: Sequence[Node], now: float
 ) -> list[list[Pod]]:
     """Group the pending pods of other workloads that fit nowhere, and would take new room like ``nodes``."""
-    workloads = {rollout.workload for rollout in rollouts}
-    equal: dict[Hashable, list[Pod]] = defaultdict(list)
-    for pod in map(state.pods.__getitem__, state.pending.in_order()):
-        if not pod.node_name and service_of(pod) not in workloads and state.open_claims(pod):
-            equal[likeness(state, pod.key)].append(pod)
+    equal = equal_pending_pods(state, without={rollout.workload for rollout in rollouts})
 
     def fits(pod: Pod) -> bool:
         with WhatIf(state) as world:
@@ -58,9 +63,9 @@ def rivals_of(
         unpinned = replace(pod, node_affinity=None) if pod.controller.startswith("DaemonSet/") else pod
         return next((node for node in nodes if selects(unpinned, node)), None)
 
-    near = ((pods, node) for pods in equal.values() if (node := node_for(pods[0])))
+    near = ((pods, node) for pods in equal if (node := node_for(pods[0])))
     competing = (pods for pods, node in islice(near, _TRIED) if need_on(state, placer, pods[0], node, 1, now))
-    return [pods for pods in islice(competing if nodes else equal.values(), RIVALS) if not fits(pods[0])]
+    return [pods for pods in islice(competing if nodes else equal, RIVALS) if not fits(pods[0])]
 
 
 def need_on(

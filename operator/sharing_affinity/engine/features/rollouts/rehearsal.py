@@ -133,6 +133,12 @@ class Rehearsal:
             leave()
             self._note(pod.node_name, leave)
 
+    def leave_all(self, rollouts: Iterable[Rollout]) -> Steps[None]:
+        """Take the old and the terminating pods of rollouts away."""
+        for pod in (pod for rollout in rollouts for pod in (*rollout.old, *rollout.ending)):
+            self.leave([pod])
+            yield from self.pause()
+
     def release_unused(self, node: Node) -> bool:
         """Release the claims on a node that have outlasted their pod. Returns whether there were any."""
         state, found = self._state, False
@@ -207,6 +213,22 @@ class Rehearsal:
             return ""
         winner = self._winner(attempt.overriding(lambda _: True), self._state.nodes.get(node or ""))
         return winner.node.name if winner is not None else ""
+
+    def served(self, pods: Iterable[Pod], *, unreserved: bool = False) -> Steps[list[Pod]]:
+        """Select the pods that would each get devices, also if kube-scheduler has to preempt for CPU.
+
+        ``unreserved``: as if no device were reserved.
+        """
+        found = []
+        for pod in pods:
+            yield from self.pause()
+            self._recall(None)
+            self._left_in_step -= 1
+            if attempt := self._relocation.attempt(self._next(None, pod), lambda _: False):
+                fits = self._winner(attempt := attempt.overriding(lambda _: unreserved), None)
+                if fits or any(attempt.victims(n) and attempt.search(n) for n in attempt.crowded.values()):
+                    found.append(pod)
+        return found
 
     def uncordon_for(self, like: Pod, only: Node | None = None) -> bool:
         """Suppose the cordons gone that keep a new pod from a place. Returns whether there were any."""

@@ -2,6 +2,9 @@
 
 The stopped rollouts of a namespace whose old pods share devices are *sharers*. Often they are one release,
 and none can finish alone. Their remedies finish all of them.
+
+No reservation holds against a higher priority. So no remedy ends pods if a pending pod of higher priority
+could take their devices: not even a rollback would bring these replicas back.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from sharing_affinity.engine.features.rollouts import wording
 from sharing_affinity.engine.features.rollouts.clean_devices import (
     CleanDevices,
     are_there,
+    equal_pending_pods,
     higher_limits,
     rivals_of,
 )
@@ -68,6 +72,7 @@ class Remedies:
         self._release = [own, *(one for one in played if one in self.sharers)]
         self._rivals = [one for one in played if one not in self.sharers]
         self._plays: list[Play] = []
+        self._outranked = False
 
     @property
     def played(self) -> int:
@@ -75,12 +80,15 @@ class Remedies:
 
     def find(self) -> Steps[str]:
         """Returns the advice, or "" if nothing helps."""
+        advice = yield from self._advice()
+        return advice + wording.OUTRANKED if advice and self._outranked else advice
+
+    def _advice(self) -> Steps[str]:
         if self._own.kind == "DaemonSet":
             of_nodes = DaemonSetRemedies(self._state, self._placer, self._own, self._now).find()
             remedies = yield from coarser(of_nodes, STEP // 4)
-            return wording.advice(
-                one for one in remedies if self._own.course is Course.STANDS or not one.down
-            )
+            may_end = self._own.course is Course.STANDS and not (yield from self._is_outranked([self._own]))
+            return wording.advice(one for one in remedies if may_end or not one.down)
         if self._own.kind == "StatefulSet" and self._has_stuck_pod(self._own):
             return ""  # that member does not return, with whatever devices
         found = yield from self._find(by_device=False)
@@ -222,8 +230,23 @@ class Remedies:
             for pods in equal[:PLAYED]
         ]
 
+    def _is_outranked(self, rollouts: Sequence[Rollout]) -> Steps[bool]:
+        """Check whether a pending pod of higher priority could take the devices of the old pods."""
+        lowest = min(one.waiters[0].priority for one in rollouts)
+        higher = [pods[0] for pods in equal_pending_pods(self._state) if pods[0].priority > lowest]
+        with WhatIf(self._state) as world:
+            rehearsal = Rehearsal(self._state, self._placer, world, self._waiter, self._now, higher)
+            # The member of a gang may fit alone, and still wait.
+            served = yield from rehearsal.served(pod for pod in higher if not pod.group)
+            waiting = [pod for pod in higher if pod not in served]
+            yield from rehearsal.leave_all(rollouts if waiting else ())
+            self._outranked = bool((yield from rehearsal.served(waiting, unreserved=True)))
+        return self._outranked
+
     def _end_pods(self, play: Play, found: _Found) -> Steps[bool]:
         relief = MoreUnavailable()
+        if (yield from self._is_outranked(play.rollouts)):
+            return False
         if any(one.kind == "StatefulSet" and self._has_stuck_pod(one) for one in play.rollouts):
             return False
         if not (yield from play.finishes(relief)) or not relief.numbers:

@@ -106,10 +106,8 @@ class Verdict:
         if rollouts != advised.rollouts or self._now >= advised.until:
             remedies = Remedies(self._state, self._placer, own, standing, self._now)
             advised.finding = _stopped(own, remedies.sharers, (yield from remedies.find()))
-            advised.rollouts, advised.until = (
-                rollouts,
-                self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.played,
-            )
+            advised.rollouts = rollouts
+            advised.until = self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.played
         return advised.finding
 
     @contextmanager
@@ -121,10 +119,8 @@ class Verdict:
     # --- what is under way ---
 
     def _gets_help(self, waiters: Sequence[Pod]) -> bool:
-        is_new = (
-            max(parse_time(pod.meta.created) or inf for pod in waiters)
-            > self._now - durations.NEW_POD_HELP_WAIT
-        )
+        age = self._now - max(parse_time(pod.meta.created) or inf for pod in waiters)
+        is_new = age < durations.NEW_POD_HELP_WAIT
         return any(feature.is_at_work_for(waiters, is_new, self._now) for feature in self._state.features)
 
     def _others(self) -> Steps[list[Rollout]]:
@@ -246,9 +242,7 @@ class Verdict:
         if self.own is None:
             near = [one for one in near if one.waiters or self._has_equal_values(one)]
         with self._rehearsal(near) as rehearsal:
-            for pod in (pod for rollout in near for pod in (*rollout.old, *rollout.ending)):
-                rehearsal.leave([pod])
-                yield from rehearsal.pause()
+            yield from rehearsal.leave_all(near)
             for rollout in near if self.own is None else ():
                 if rollout.waiters and not (yield from rehearsal.replace(rollout)):
                     return None
@@ -269,9 +263,7 @@ class Verdict:
 
     def _fits_alone(self, own: Rollout) -> Steps[bool]:
         with self._rehearsal(()) as rehearsal:
-            for pod in (*own.old, *own.ending):
-                rehearsal.leave([pod])
-                yield from rehearsal.pause()
+            yield from rehearsal.leave_all([own])
             return bool(rehearsal.fits(own.waiters[0]))
 
 

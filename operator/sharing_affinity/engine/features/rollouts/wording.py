@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
 from sharing_affinity.engine.features.rollouts.course import Rollout
+
+OUTRANKED: Final = "; keep the old pods running: a pending pod of higher priority could take their devices"
 
 
 class Remedy(NamedTuple):
