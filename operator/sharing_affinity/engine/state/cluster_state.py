@@ -67,6 +67,7 @@ from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options
 from sharing_affinity.engine.workloads import objects
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.reader import Workloads
+from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.population import Population
 
@@ -243,6 +244,11 @@ class ClusterState:
         """The claims of a pod that exist, each once."""
         keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)
         return [self.claims[key] for key in keys if key in self.claims]
+
+    def pods_on(self, device: DeviceId) -> list[Pod]:
+        """List the pods whose claims are allocated on a device."""
+        claims = ((hold.namespace, hold.claim) for hold in self.ledger.occupancy(device).holds)
+        return [self.pods[key] for claim in claims for key in self.pods_of_claim.get(claim, ())]
 
     def open_claims(self, pod: Pod) -> list[Claim]:
         return [claim for claim in self.claims_of(pod) if self.allocation_of(claim) is None]

@@ -136,8 +136,7 @@ class Plan(Reservation):
         """Check rule 7. The pod's own Job is read only if the Job of a holder has such a controller."""
         state, namespace = self.plans.state, pod.meta.namespace
         owners, latest = state.workload_objects.job_owners, self.content.since + state.options.close_after
-        claims = (hold.claim for hold in state.ledger.occupancy(device).holds if hold.namespace == namespace)
-        holders = (state.pods[k] for claim in claims for k in state.pods_of_claim.get((namespace, claim), ()))
+        holders = (one for one in state.pods_on(device) if one.meta.namespace == namespace)
         running = (one for one in holders if not (one.finished or one.meta.deleting))
         found = {owners.of(one, now).ref for one in running if (parse_time(one.meta.created) or 0) <= latest}
         found.discard(None)

@@ -9,7 +9,8 @@
    none may lock it against one of higher priority.
 4. The reservation ends soon after the last progress (:mod:`durations`). Progress is a pod of the workload
    that ends or starts, or an ending pod of another workload on the device. So is a starting pod of a workload
-   whose old pods have yet to leave the device. It lasts longer while a next pod has had no attempt.
+   whose old pods have yet to leave the device. It lasts longer while a next pod has had no attempt, or
+   waits while only Jobs are left on the device.
 5. A namespace reserves no more devices than its lock limit allows.
 6. The pod of a Job reserves only for another project's controller of that Job, and not after a success. Until
    the Job has been read, its shares are reserved in the name of the Job, for no pod.
@@ -88,23 +89,24 @@ class KeptDevice(Reservation):
         return self._state.workload_objects.job_owners.of(pod, now).ref == self.owner
 
     def until(self) -> float:
-        return min(
-            self.progress.until + durations.RESTART_RESERVATION + self.progress.min_ready,
-            self.left_at + durations.MAX_RESTART_RESERVATION,
-        )
+        idle = self.progress.until + durations.RESTART_RESERVATION + self.progress.min_ready
+        return min(idle, self.left_at + durations.MAX_RESTART_RESERVATION)
 
     def is_over(self, now: float) -> bool:
-        if (
-            not (until := self.until())
-            <= now
-            < min(
-                until + durations.RESTART_UNTRIED_EXTENSION, self.left_at + durations.MAX_RESTART_RESERVATION
-            )
-        ):
+        if not (until := self.until()) <= now < self.left_at + durations.MAX_RESTART_RESERVATION:
             return now >= until
-        state = self._state
-        pods = state.workload_objects.pods_of(self.owner)
-        return not any(state.pending.lacks_answer(pod.key) and not state.is_served(pod) for pod in pods)
+        is_untried = any(map(self._state.pending.lacks_answer, self.waiting()))
+        is_late = now >= until + durations.RESTART_UNTRIED_EXTENSION
+        return (is_late or not is_untried) and not self.awaits_holders()
+
+    def waiting(self) -> list[PodKey]:
+        """List the pods of the workload that wait for devices."""
+        return [p.key for p in self._state.workload_objects.pods_of(self.owner) if waits(self._state, p)]
+
+    def awaits_holders(self) -> bool:
+        """Check that the workload waits, and that all pods on the device end by themselves."""
+        will_end = all(pod.ends_by_itself for pod in self._state.pods_on(self.devices[0]))
+        return bool(will_end and self._state.ledger.occupancy(self.devices[0]).holds and self.waiting())
 
     def finding(self) -> Finding:
         return Cause.KEPT_FOR_SUCCESSORS(values=f"{self.owner} is restarting")
@@ -202,9 +204,8 @@ class Restarts:
         elif self.by_workload and (workload := self._successor_of(pod, before, now)) in self.by_workload:
             is_new = not (before and before.node_name)
             if is_new or (before and pod.ready and not before.ready):
-                self._progress[workload].note(
-                    pod.meta.uid, now if pod.ready else now + durations.RESTART_POD_STARTUP, now
-                )
+                startup = 0 if pod.ready else durations.RESTART_POD_STARTUP
+                self._progress[workload].note(pod.meta.uid, now + startup, now)
             if is_new:
                 self._hand_on(pod, workload, now)
 
@@ -235,6 +236,10 @@ class Restarts:
 
     def releasing(self, claim: Claim, now: float) -> None:
         """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
+        for device in self._state.ledger.devices_of(claim.meta.uid) if self.by_workload else ():
+            for kept in filter(KeptDevice.awaits_holders, _kept_on(self._table, device)):
+                kept.progress.until = max(kept.progress.until, now)
+                self._state.pending.advance(kept.waiting())
         for key in self._state.pods_of_claim.get(claim.key, ()):
             self._leave(self._state.pods[key], [claim], now, now, is_release=True)
 
@@ -323,9 +328,8 @@ class Restarts:
         if (kept := self.by_workload[workload].get(device)) is None:
             kept = KeptDevice(state, pod, workload, device, self._progress[workload])
             self.by_workload[workload][device] = kept
-            for other in _kept_on(
-                self._table, device
-            ):  # the device is not clean before their pods have ended
+            # The device is not clean before the pods of other workloads have ended.
+            for other in _kept_on(self._table, device):
                 for uid in other.progress.awaited.keys() & {share.pod_uid for share in other.left.values()}:
                     kept.progress.note(uid, other.progress.awaited[uid], now)
             self._table.add(kept)
@@ -371,8 +375,7 @@ class Restarts:
         for kept in self._all():
             if not kept.until() - durations.RESTART_RESERVATION / 2 < now < kept.until():
                 continue
-            claims = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(kept.devices[0]).holds)
-            for pod in (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ())):
+            for pod in state.pods_on(kept.devices[0]):
                 if (other := service_of(pod)) is not None and other != kept.owner:
                     if other not in starting:
                         starting[other] = self._starting(other, now)
@@ -385,11 +388,8 @@ class Restarts:
         min_ready = getattr(objects.views.get(workload), "min_ready", 0)
         for pod in objects.pods_of(workload) if objects.has_revisions(workload) else ():
             since = parse_time(pod.replica.ready_since if pod.ready else pod.started) or -inf
-            if (
-                pod.node_name
-                and not _ends(pod)
-                and now < since + (min_ready if pod.ready else durations.RESTART_POD_STARTUP)
-            ):
+            available_at = since + (min_ready if pod.ready else durations.RESTART_POD_STARTUP)
+            if pod.node_name and not _ends(pod) and now < available_at:
                 found.add(revision_of(pod))
         return found
 
