@@ -56,7 +56,12 @@ POD_FIELDS: Final[Fields] = {
         **_whole("phase", "nominatedNodeName", "startTime", "resourceClaimStatuses"),
         **_whole("resources", "allocatedResources", "extraNodeAllocatableResources"),
         "extendedResourceClaimStatus": _whole("resourceClaimName"),
-        **dict.fromkeys(("containerStatuses", "initContainerStatuses"), _SIZE),
+        "containerStatuses": _SIZE,
+        "initContainerStatuses": {
+            **_SIZE,
+            "ready": None,
+            "state": {"running": None, "terminated": _whole("exitCode", "finishedAt")},
+        },
         "conditions": _whole("type", "status", "reason", "message", "lastTransitionTime"),
     },
 }

@@ -143,7 +143,7 @@ class Pod:
     replica: Replica = NO_REPLICA
     """Only for a pod with claims and a controller."""
     starting_since: float | None = None
-    """When a pod that is still Pending got its node."""
+    """Since when a bound pod has been Pending without progress. None while an init container is at work."""
     finished_at: float | None = None
     """When a pod finished, if its conditions show that."""
     top: str = ""
@@ -223,7 +223,7 @@ def parse_pod(raw: object) -> Pod:
         owner_uid=common.owner_uid,
         stays=bool(annotations) and forbids_moves(annotations),
         replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
-        starting_since=_bound_at(status) if node and phase == "Pending" else None,
+        starting_since=_starting_since(status) if node and phase == "Pending" else None,
         finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
         top=common.top,
     )
@@ -266,6 +266,9 @@ def _common_part(metadata: Reader, spec: Reader, status: Reader, resizes: list[o
         reported.pop(field, None)
     if _EXTENDED in reported:
         reported[_EXTENDED] = {}
+    if "initContainerStatuses" in reported:  # their times differ between replicas
+        statuses = status.each("initContainerStatuses")
+        reported["initContainerStatuses"] = [{**one.data, "state": None} for one in statuses]
     owned = {
         "namespace": metadata.data.get("namespace"),
         "ownerReferences": metadata.data.get("ownerReferences"),
@@ -491,6 +494,24 @@ def _conditions(
         elif kind == RESIZE_PENDING:
             resizes.append({"type": kind, "reason": reason})
     return scheduled, refusal, plan, told, ready, evicted, resizes
+
+
+def _starting_since(status: Reader) -> float | None:
+    """Find the bind, or the later success of an init container.
+
+    The kubelet prepares all devices before it runs an init container. A sidecar keeps running, so it is at
+    work only until it is ready or the pod is initialized.
+    """
+    conditions = (one.data for one in status.each("conditions"))
+    initialized = any(one.get("type") == "Initialized" and one.get("status") == "True" for one in conditions)
+    times = [_bound_at(status)]
+    for container in status.each("initContainerStatuses"):
+        state, is_ready = container.obj("state"), container.data.get("ready") is True
+        if state.has("running") and not (is_ready or initialized):
+            return None
+        if state.obj("terminated").data.get("exitCode") == 0:
+            times.append(parse_time(str(state.obj("terminated").data.get("finishedAt"))))
+    return max((time for time in times if time is not None), default=None)
 
 
 def _bound_at(status: Reader) -> float | None:

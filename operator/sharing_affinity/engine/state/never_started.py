@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 def never_started(claim: Claim, pod: Pod, device: DeviceId, now: float, grace: float) -> bool:
     """Check that the pod of a holder has not started on a device, although it should have.
 
-    The pod is bound and Pending: for ``grace`` seconds, or while the driver reports the device not ready.
+    The pod is bound and Pending: for ``grace`` seconds in which no init container was at work, or while the
+    driver reports the device not ready.
     """
     if pod.phase != "Pending" or not pod.node_name:
         return False

@@ -209,3 +209,39 @@ def simulated(cli, age, phase="Pending"):
 def test_simulate_measures_the_time_in_files_by_their_youngest_pod(cli):
     assert simulated(cli, GRACE) == {"eth1", "eth2"}
     assert simulated(cli, GRACE // 2) == simulated(cli, GRACE, "Running") == {"eth1"}
+
+
+def init_status(kind, now):
+    def ended(code, ago):
+        return {"terminated": {"exitCode": code, "finishedAt": format_time(now - ago)}}
+
+    running = {"running": {"startedAt": format_time(now - GRACE)}}
+    state, ready = {
+        "downloading": (running, False),
+        "just done": (ended(0, 10), True),
+        "long done": (ended(0, GRACE), True),
+        "just failed": (ended(1, 10), False),
+        "waiting": ({"waiting": {"reason": "PodInitializing"}}, False),
+        "sidecar": (running, True),
+    }[kind]
+    return {"name": kind.replace(" ", "-"), "state": state, "ready": ready}
+
+
+@pytest.mark.parametrize(
+    ("containers", "joins"),
+    [
+        (["downloading"], True),
+        (["sidecar", "long done", "downloading"], True),
+        (["just done", "waiting"], True),
+        (["long done"], False),
+        (["waiting"], False),
+        (["sidecar", "just failed"], False),
+    ],
+    ids=str,
+)
+def test_a_pod_joins_a_holder_whose_init_containers_make_progress(containers, joins):
+    w = stuck()
+    raw = w.objects["Pod", "default", w.last]
+    statuses = [init_status(kind, w.now) for kind in containers]
+    w.show({**raw, "status": {**raw["status"], "initContainerStatuses": statuses}})
+    assert (w.start() == ("n000", "eth1")) == joins
