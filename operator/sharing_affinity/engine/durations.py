@@ -21,17 +21,18 @@ BIND_WAIT_BACKOFF: Final = 0.002
 MAX_IN_UNSCHEDULABLE: Final = 300.0
 """An unschedulable pod is tried again after this long, also without a queueing hint."""
 RESERVATION_RECHECK: Final = 1.0
-"""A pod is tried this often while it is kept off a device by a reservation that expires without an event."""
+"""Expired reservations are removed this often. A pod that an expiring reservation keeps off a device is
+tried again after this long, or after its back-off if that is longer."""
 BINDING_FAILURE_EXCLUSION: Final = 1.0
 """After a failed binding condition, the pod first avoids the node this long. That is enough to move."""
 
 # A new leader
 TAKEOVER_STRICT_ORDER: Final = 0.5
-"""For this long, the pods that were already pending go before all new pods of their priority."""
+"""For this long, pods are tried strictly by priority and age. Then new pods get every second turn."""
 TAKEOVER_PRIORITY_ORDER: Final = 5.0
 """For this long, no new pod of lower priority overtakes the pods that were already pending."""
 TAKEOVER_CEL_WAIT: Final = 1.0
-"""The longest time for which the queue waits for the CEL results of one such pod."""
+"""The longest time for which the queue waits for the CEL results of one such pod, or of allocated claims."""
 TAKEOVER_READ_WAIT: Final = 2.0
 """The longest time for which the queue waits until the controllers of pending pods are read."""
 TAKEOVER_AFTER_START: Final = 60.0
@@ -43,7 +44,7 @@ SCHEDULER_WAKE_DELAY: Final = 0.1
 SCHEDULER_REFUSAL_DELAY: Final = 0.5
 """Within this time after a change of a claim, kube-scheduler has normally updated `PodScheduled`."""
 SCHEDULER_BEHIND: Final = 1.0
-"""kube-scheduler counts as behind once a pod has been in its queue this long."""
+"""kube-scheduler counts as behind once a pod without claims has been in its queue this long."""
 GUARD_WITHOUT_NOMINATION: Final = 15.0
 """The operator's entry in `reservedFor` stays this long if kube-scheduler nominates no node."""
 INITIAL_FOLLOW_UP_BACKOFF: Final = 1.0
@@ -51,15 +52,17 @@ INITIAL_FOLLOW_UP_BACKOFF: Final = 1.0
 BOUND_POD_REPAIR_DELAY: Final = 5.0
 """A bound pod's unallocated claim is allocated after this long. The watch may yet show the pod's end."""
 HAND_OVER_RECHECK: Final = 10.0
-"""A pod that was left to kube-scheduler's allocator is looked at again after this long."""
+"""A pod that was left to kube-scheduler's allocator is tried again after this long. From this age on, a
+refusal by kube-scheduler counts as its answer."""
 
 # Ranking
 LARGE_POD_MEMORY: Final = 25 * 3600.0
-"""Room stays free this long after a pod with several devices has ended. It covers a nightly Job."""
+"""The last node with room for a pod with several devices is spared this long after such a pod has ended.
+That covers a nightly Job."""
 
 # Reading controllers and templates, which are not watched
 WORKLOAD_READ_FRESH: Final = 5.0
-"""An object is not read again for this long, except just before an eviction."""
+"""A read counts as current this long. An eviction, or the end of a pod, can demand a newer one."""
 WORKLOAD_READ_RETRY: Final = 30.0
 """A failed read may be repeated after this long."""
 WORKLOAD_READ_EXPIRY: Final = 120.0
@@ -81,7 +84,8 @@ MAX_RESTART_RESERVATION: Final = 900.0
 ROLLOUT_POLL: Final = 2.0
 """The pods of a workload with an unschedulable replica are checked for changes this often."""
 ROLLOUT_REJUDGE: Final = 20.0
-"""A rollout is judged this often while its pods stay the same, because its strategy may have changed."""
+"""A rollout is judged this often while its pods stay the same, because its strategy may have changed.
+For this long after a change, a rollout without a verdict is judged at every second poll."""
 NEW_POD_HELP_WAIT: Final = 15.0
 """Within this time after a pod's creation, preemption or a scale-up may still begin for it."""
 ROLLOUT_RESULT_PER_POD: Final = 0.1
@@ -89,7 +93,7 @@ ROLLOUT_RESULT_PER_POD: Final = 0.1
 
 # Unbound pods that give their devices to a pod of higher priority
 GIVING_WAY_DEADLINE: Final = 30.0
-"""The devices stay reserved this long if the allocations of the victims cannot be cleared."""
+"""The devices stay reserved at most this long for the pod of higher priority."""
 GIVING_WAY_RELEASE_RETRY: Final = 1.0
 """The request to clear a victim's allocation is repeated this often."""
 INITIAL_GIVING_WAY_BACKOFF: Final = 1.0
@@ -99,17 +103,20 @@ INITIAL_GIVING_WAY_BACKOFF: Final = 1.0
 PLAN_STORE_DELAY: Final = 1.0
 """A plan without evictions is stored in the pod's status after this long. Most end sooner."""
 PLAN_REQUEST_RETRY: Final = 2.0
-"""An eviction, or a write of a plan, is repeated this often."""
+"""An eviction, or a write of a plan, is repeated this often. So is the check of a plan that is paused or
+repacks."""
 PLAN_RECHECK: Final = 10.0
-"""The operator checks this often that the preemptor would still fit."""
+"""The operator checks this often that the preemptor would still fit. A stored plan is dropped if it begins
+further than this in the future."""
 INITIAL_EVICTION_BACKOFF: Final = 60.0
-"""A preemptor may evict again after this long, or after `--reopen-after` if that is shorter."""
+"""After evictions in vain, a preemptor may evict again after this long, or after `--reopen-after` if that is
+shorter. It doubles up to 16-fold."""
 RUNNING_WORKLOAD_MEMORY: Final = 900.0
 """A workload still counts as running this long after its last pod has lost its devices."""
 
 # Repacking
 REPACK_SURVEY_REUSE: Final = 2.0
-"""Pending pods share one list of the devices that can be emptied for this long."""
+"""Pending pods share one list of the devices that can be emptied for this long, unless they may preempt."""
 EVICTION_IN_FLIGHT: Final = 5.0
 """A requested eviction may take this long to show up in the watch."""
 REPACK_READ_LIMIT: Final = 10.0

@@ -73,7 +73,8 @@ class Parking(NamedTuple):
     answer: Unplaced | NotServed | None = None
     retry_at: float | None = None
     patient: bool = True
-    first_back_off: float = durations.INITIAL_POD_BACKOFF
+    first_back_off: float | None = None
+    """Replaces `durations.INITIAL_POD_BACKOFF`."""
 
 
 class _Stage(Enum):
@@ -128,10 +129,9 @@ class _Group:
         if text == self.told or now < self.told_until:
             return False
         self.told = text
+        pause = durations.MAX_POD_BACKOFF * 2 ** min(self.times_told, 10)
         self.times_told += 1
-        self.told_until = now + min(
-            durations.MAX_IN_UNSCHEDULABLE / 2, durations.MAX_POD_BACKOFF * 2 ** min(self.times_told - 1, 10)
-        )
+        self.told_until = now + min(durations.MAX_IN_UNSCHEDULABLE / 2, pause)
         return True
 
 
@@ -245,17 +245,11 @@ class PendingPods:
             return Turn(ready.order[0][2], ready.unhinted)
         assert new is not None
         self._newcomers_turn = not self._newcomers_turn
-        if (
-            self._backlog
-            and self._newcomers_turn
-            and now >= self.leading_since + durations.TAKEOVER_STRICT_ORDER
-        ):
+        strict_until = self.leading_since + durations.TAKEOVER_STRICT_ORDER
+        if self._backlog and self._newcomers_turn and now >= strict_until:
             newcomer = self._first_new(self._newcomers) or new
-            new = (
-                newcomer
-                if newcomer[0] == new[0] or now >= self.leading_since + durations.TAKEOVER_PRIORITY_ORDER
-                else new
-            )
+            if newcomer[0] == new[0] or now >= self.leading_since + durations.TAKEOVER_PRIORITY_ORDER:
+                new = newcomer
         del self._new[new[2]]
         return Turn(new[2])
 
@@ -318,12 +312,8 @@ class PendingPods:
             self._backlog.discard(key)
         is_further = self._evaluating is None or self._evaluating[0] != key
         if key in self._backlog and is_further and _awaits_evaluation(parking.answer):
-            self._evaluating = (
-                key,
-                min(
-                    now + durations.TAKEOVER_CEL_WAIT, self.leading_since + durations.TAKEOVER_PRIORITY_ORDER
-                ),
-            )
+            latest = self.leading_since + durations.TAKEOVER_PRIORITY_ORDER
+            self._evaluating = key, min(now + durations.TAKEOVER_CEL_WAIT, latest)
         group = self._groups.get(parking.likeness)
         if group is None:
             group = self._groups[parking.likeness] = _Group(parking)
@@ -428,8 +418,8 @@ class PendingPods:
         self.revision += lacked_node != group.lacks_node
         group.attempts = group.attempts + 1 if now - group.refused_at < durations.POD_BACKOFF_RESET else 1
         group.refused_at = now
-        pause = min(durations.MAX_POD_BACKOFF, parking.first_back_off * 2 ** min(group.attempts - 1, 10))
-        group.not_before = now + pause if parking.patient else now
+        pause = (parking.first_back_off or durations.INITIAL_POD_BACKOFF) * 2 ** min(group.attempts - 1, 10)
+        group.not_before = now + min(durations.MAX_POD_BACKOFF, pause) if parking.patient else now
         for hint in parking.hints:
             self._by_hint.setdefault(hint, {})[group] = None
         group.due = now + durations.MAX_IN_UNSCHEDULABLE

@@ -25,9 +25,10 @@ SLICE: Final = 0.010
 """Seconds of planning in one turn of the engine."""
 EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
-RARELY: Final = (durations.NODE_SAMPLE_REFRESH, 100)
-"""The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, when
-they have not, and if no node group depends on the plan or nothing at all has changed."""
+"""The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, and
+when they have not."""
+RARELY: Final = 100
+"""The multiple if no node group depends on the plan, or nothing at all has changed."""
 LOOK: Final = 0.25
 QUIET: Final = 10.0
 """Seconds without a change after which waiting pods are planned rarely."""
@@ -60,7 +61,7 @@ class Planning:
             may_rest, latest = False, controller.revisions.latest
             is_quiet = (self._is_quiet() or not has_waiters) and not controller.revisions.changed(seen, _ALL)
             # A standby plans too, and so knows the samples when it takes over.
-            pause, factor, revision = *RARELY, None
+            pause, factor, revision = durations.NODE_SAMPLE_REFRESH, RARELY, None
             try:
                 if controller.obstacles():
                     self.latest = None
