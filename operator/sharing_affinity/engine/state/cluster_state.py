@@ -52,7 +52,7 @@ from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.fill import Fill
 from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.large_pods import LargePods
-from sharing_affinity.engine.state.last_settings import LastSettings
+from sharing_affinity.engine.state.last_settings import LastSettings, Use
 from sharing_affinity.engine.state.never_started import never_started
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.pods import PodTracker
@@ -300,8 +300,10 @@ class ClusterState:
 
     def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
         self._releasing(key, now)
-        if self.last_settings.by_pool and (claim := self.claims.get(key)) and claim.meta.uid in self.assumed:
-            self._note_settings(claim, now)
+        if claim := self.claims.get(key):
+            if self.last_settings.by_pool and claim.meta.uid in self.assumed:
+                self._note_settings(claim, now)
+            self.last_settings.uses.pop(claim.meta.uid, None)
         return self._claim_changed(key, self._claims.remove(key, now))
 
     def _claim_changed(self, key: ClaimKey, changes: Changes) -> Changes:
@@ -315,21 +317,21 @@ class ClusterState:
         if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
             for feature in self.features:
                 feature.claim_releasing(claim, now)
-            if self.last_settings.by_pool or self.last_settings.never_started:
+            if self.last_settings.by_pool:
                 self._note_settings(claim, now)
 
     def _note_settings(self, claim: Claim, now: float) -> None:
-        """No driver has seen a claim whose pods all still wait for their node."""
-        pods = [self.pods[key] for key in self.pods_of_claim.get(claim.key, ())]
-        for pod in pods:
-            self._note_never_started(pod, now)
-        self.last_settings.holder_ending(claim.meta.uid, was_used=not pods or any(p.node_name for p in pods))
+        for key in self.pods_of_claim.get(claim.key, ()):
+            self._note_use(self.pods[key], [claim], now)
+        self.last_settings.holder_ending(claim.meta.uid)
 
-    def _note_never_started(self, pod: Pod, now: float) -> None:
-        for claim in self.claims_of(pod):
-            devices = self.ledger.devices_of(claim.meta.uid) if claim.allocation is not None else ()
-            if any(never_started(claim, pod, device, now, self.options.grace) for device in devices):
-                self.last_settings.never_started.add(claim.meta.uid)
+    def _note_use(self, pod: Pod, claims: Iterable[Claim], now: float) -> None:
+        uses = self.last_settings.uses
+        for claim in claims:
+            for device in self.ledger.devices_of(uid := claim.meta.uid):
+                failed = never_started(claim, pod, device, now, self.options.grace)
+                use = Use.NEVER_STARTED if failed else Use.BOUND if pod.node_name else Use.UNBOUND
+                uses[uid] = max(use, uses.get(uid, use))
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before, self._pods_seen = self.pods.get(pod.key), now
@@ -368,7 +370,7 @@ class ClusterState:
                 self.large_pods.ends(either.key, now)
             self.large_pods.changed((either.key,))
         if self.last_settings.by_pool and before and (pod is None or pod.phase == "Failed"):
-            self._note_never_started(before, now)
+            self._note_use(before, self.claims_of(before), now)
         if self.lock_limits and (exempted := self.exemptions.pod_changed(before, pod)):
             changes |= Changes(exempted)
         for feature in self.features:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import IntEnum
 from typing import Final
 
 from sharing_affinity.api.last_settings import (
@@ -30,6 +31,15 @@ _TICK: Final = 10.0**-_DIGITS
 """The floor rises by this with each holder that ends."""
 
 
+class Use(IntEnum):
+    """How far the pod of a claim has come. Of several pods, the greatest value counts."""
+
+    UNBOUND = 0
+    """No driver has seen the claim, so its devices keep their setting."""
+    BOUND = 1
+    NEVER_STARTED = 2
+
+
 @dataclass(slots=True)
 class PoolSettings:
     extractors_hash: str
@@ -44,8 +54,8 @@ class LastSettings:
         self.by_pool: dict[PoolId, PoolSettings] = {}
         """The pools that keep their setting, or did when they were last complete."""
         self._floors: dict[str, float] = {}
-        self.never_started: set[str] = set()
-        """The UIDs of holders whose pod has ended, and never started."""
+        self.uses: dict[str, Use] = {}
+        """By the UID of a claim. The pod is usually deleted before its claim, so this is remembered."""
 
     def of(self, device: DeviceId) -> LastSetting:
         known = self.by_pool.get(device[:2])
@@ -65,11 +75,11 @@ class LastSettings:
                 if not self._ledger.occupancy((*pool_id, name)).holds:  # drivers may withdraw held devices
                     del known.devices[name]
 
-    def holder_ending(self, uid: str, *, was_used: bool) -> None:
-        """Note the settings of a claim that is about to lose its devices."""
-        has_started = uid not in self.never_started
-        self.never_started.discard(uid)
-        for device in dict.fromkeys(self._ledger.devices_of(uid) if was_used else ()):
+    def holder_ending(self, uid: str) -> None:
+        """Note the settings of a claim that is about to lose its devices. An unknown pod has run."""
+        use = self.uses.pop(uid, Use.BOUND)
+        has_started = use is Use.BOUND
+        for device in dict.fromkeys(self._ledger.devices_of(uid) if use is not Use.UNBOUND else ()):
             if (known := self.by_pool.get(device[:2])) is not None:
                 occupancy, before = self._ledger.occupancy(device), known.devices.get(device[2], UNUSED)
                 keys = (

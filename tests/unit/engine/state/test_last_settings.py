@@ -73,11 +73,18 @@ def test_a_device_on_which_the_pod_never_started_is_cold_and_comes_last(order):
     w.now += w.options.grace
     for kind in order:
         w.gone(kind, name, "default")
-    assert (w.last(), w.engine._state.last_settings.never_started) == (
-        {"n001/d0": "B", "n002/d0": "C"},
-        set(),
-    )
+    assert (w.last(), w.engine._state.last_settings.uses) == ({"n001/d0": "B", "n002/d0": "C"}, {})
     assert w.use("A") == "n001/d0"
+
+
+@pytest.mark.parametrize("order", [("Pod", "ResourceClaim"), ("ResourceClaim", "Pod")])
+def test_a_pod_that_is_deleted_before_its_bind_changes_no_setting(order):
+    w = Warm(1, each=1)
+    w.use("A")
+    name = w.allocate("job", subnet="C").pod[1]
+    for kind in order:
+        w.gone(kind, name, "default")
+    assert (w.last(), w.engine._state.last_settings.uses) == ({"n000/d0": "A"}, {})
 
 
 def test_it_outlasts_a_new_generation_with_the_same_extractors():
