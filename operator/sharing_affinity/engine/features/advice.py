@@ -15,8 +15,9 @@ from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon
 from sharing_affinity.engine.features.preemption.outlook import stay_held
-from sharing_affinity.engine.features.preemption.planner import NODES, Option, Planner
+from sharing_affinity.engine.features.preemption.planner import Planner
 from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.preemption.victims import NODES, Option
 from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.repacker import Repacker

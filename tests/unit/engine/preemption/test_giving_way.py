@@ -12,6 +12,7 @@ from harness.volumes import HOST
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.preemption.unbound import UnboundSearch
 
 UNALLOCATED = "0/2 nodes are available: 2 cannot allocate all claims."
 NOT_THERE = "0/2 nodes are available: 1 resourceclaim not available on the node, 1 no."
@@ -463,3 +464,49 @@ def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
                 stay = [pods[pod] for pod in holders if pod in bound or pods[pod][1] >= priority]
                 fits = all(one[0] == subnet for one in stay) and sum(one[2] for one in stay) + slots <= 4
                 assert not fits, (number, waiter, node)
+
+
+def many_nodes(count):
+    names = [f"n{number:02}" for number in range(count)]
+    return Behind(*nodes(*names)), names
+
+
+@pytest.mark.parametrize("count", [2, 12])
+def test_no_running_pod_is_preempted_if_another_node_needs_none(count):
+    w, names = many_nodes(count)
+    for node in names:
+        assert w.start(f"low-{node}", "a", **on(node))
+    for node in names[1:]:
+        w.show(
+            o.pod(f"db-{node}", resourceClaims=[], nodeName=node, status={"phase": "Running"}, **o.cpu("7"))
+        )
+    assert w.start("urgent", "w", 100, **o.cpu("4"))
+    assert (w.gave_way(), w.answers["urgent"].victims) == (["low-n00"], ())
+
+
+@pytest.mark.parametrize("count", [2, 12])
+def test_the_most_important_victim_decides_between_nodes(count):
+    w, names = many_nodes(count)
+    assert w.start("p10", "a", 10, **on(names[0]))
+    for node in names[1:]:
+        w.queue(f"p90-{node}-", 3, "b", 90, **on(node))
+        assert w.start(f"p0-{node}", "b", **on(node))
+    assert w.start("urgent", "w", 100)
+    assert w.gave_way() == ["p10"]
+
+
+def test_fewer_victims_of_equal_priority_are_better():
+    w, names = many_nodes(2)
+    w.queue("alone", 1, **on(names[0]))
+    w.queue("younger", 3, **on(names[1]))
+    assert w.start("urgent", "w", 100)
+    assert w.gave_way() == ["alone0"]
+
+
+def test_the_preemptor_does_not_wait_for_a_comparison_of_all_equal_nodes(monkeypatch):
+    (w, names), tried, fewest = many_nodes(20), set(), UnboundSearch._fewest
+    for node in names:
+        w.queue(f"low-{node}-", 2, **on(node))
+    monkeypatch.setattr(UnboundSearch, "_fewest", lambda *args: tried.add(args[1].name) or fewest(*args))
+    assert w.start("urgent", "w", 100)
+    assert (len(tried), w.gave_way()) == (8, ["low-n19-0", "low-n19-1"])

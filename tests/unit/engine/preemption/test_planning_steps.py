@@ -3,9 +3,9 @@
 import pytest
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.engine.features.preemption import planner
+from sharing_affinity.engine.features.preemption import planner, victims
 
-NODES = 3 * planner.STEP
+NODES = 3 * victims.STEP
 LAST = f"n{NODES - 1:03}"
 
 
@@ -34,13 +34,13 @@ def test_each_step_looks_at_few_nodes_and_the_best_of_all_wins(cheapest, monkeyp
     while not world.engine.plans():
         step(world)
         steps.append(len(looked) - sum(steps))
-    assert max(steps) <= planner.STEP + 1
+    assert max(steps) <= victims.STEP + 1
     assert sum(steps) <= NODES + 1
     assert [plan.node for plan in world.engine.plans()] == [cheapest]
 
 
 def test_the_best_node_may_go_between_two_steps():
-    world = full(first := f"n{planner.NODES % NODES:03}")
+    world = full(first := f"n{victims.NODES % NODES:03}")
     step(world)
     world.gone("Node", first)
     world.run()

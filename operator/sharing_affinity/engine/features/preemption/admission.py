@@ -27,15 +27,9 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.holders import Allowance, has_evicted
 from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
-from sharing_affinity.engine.features.preemption.planner import (
-    NODES,
-    Option,
-    Planner,
-    Scope,
-    Search,
-    UnfinishedError,
-)
+from sharing_affinity.engine.features.preemption.planner import Planner, Scope
 from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, device_names, rank
+from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
@@ -51,7 +45,7 @@ OUTRANKED: Final = "a pod of higher priority has taken the place"
 class Admission:
     def __init__(self, plans: Plans, placer: Placer, giving_way: GivingWay) -> None:
         self._state, self.placer, self.plans, self.giving_way = plans.state, placer, plans, giving_way
-        self._queued: dict[PodKey, dict[str, Search]] = {}
+        self._queued: dict[PodKey, dict[str, Progress]] = {}
         """The pods to plan for, with the searches that have begun."""
         self._order: list[tuple[int, str, PodKey]] = []
         self._backoff: Backoff[tuple[DeviceId, bool]] = Backoff()
@@ -67,7 +61,7 @@ class Admission:
     def busy(self) -> bool:
         return bool(self._order) or (bool(self._passed_over) and self._endings != self.plans.endings)
 
-    def offer(self, pod: Pod, searches: dict[str, Search] | None = None) -> None:
+    def offer(self, pod: Pod, searches: dict[str, Progress] | None = None) -> None:
         """A pod found no node."""
         if pod.key not in self._queued and not pod.group and not pod.node_name:
             self._queued[pod.key] = searches or {}
@@ -143,10 +137,10 @@ class Admission:
             return None if isinstance(reason, NotReady) else Changes()
         return self._begin(*proposal, now) if proposal is not None else Changes()
 
-    def scope(self, now: float, nodes: int, searches: dict[str, Search] | None = None) -> Scope:
+    def scope(self, now: float, nodes: int, searches: dict[str, Progress] | None = None) -> Scope:
         return Scope(lambda *key: now < self._backoff[key].until, self._offset, nodes, searches)
 
-    def _plan(self, searches: dict[str, Search], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
+    def _plan(self, searches: dict[str, Progress], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
         """Return a new plan, and those that have to end for it."""
         pod, plans = attempt.pod, self.plans
         planner = Planner(plans, attempt, self.scope(attempt.now, NODES, searches))

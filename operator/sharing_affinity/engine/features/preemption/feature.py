@@ -13,9 +13,10 @@ from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.holders import Allowance
 from sharing_affinity.engine.features.preemption.outlook import outlook
-from sharing_affinity.engine.features.preemption.planner import NODES, Planner, Scope
+from sharing_affinity.engine.features.preemption.planner import Planner, Scope
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
+from sharing_affinity.engine.features.preemption.victims import NODES
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.attempt import Attempt

@@ -1,13 +1,15 @@
-"""Takes allocations from unbound pods for a pod of higher priority. This is always on, and evicts nobody.
+"""Deallocates the claims of unbound pods for a preemptor: these victims *give way*. This is always on.
 
-An allocation can be taken while a guard is its only consumer (:mod:`follow_ups`). kube-scheduler then has to
-write the claim before it binds a pod. Both writes are for one resourceVersion, so only one of them succeeds.
+If kube-scheduler is behind, pods have their devices long before their node, and would keep a more important
+pod waiting. A claim can be deallocated while `reservedFor` has only the operator's own entry, the *guard*
+(:mod:`follow_ups`). kube-scheduler then has to update the claim before it binds the pod. Both writes are for
+one resourceVersion, so only one of them succeeds.
 
-1. A refused pod searches the nodes in spare time, before any plan is made for it (:mod:`unbound`).
-2. The devices are closed to lower priorities until the pod has them. That is not stored: a new leader decides
-   by priority, and searches again.
-3. If kube-scheduler is faster, the pod searches again.
-4. A pod that gave way cannot change its node for a while (:mod:`cool_downs`). It searches as if it could.
+1. An unschedulable pod searches for unbound victims (:mod:`unbound`) before it may evict running pods.
+2. The devices are reserved against lower priorities until the pod has them. That is not stored: a new leader
+   schedules by priority, and searches again.
+3. If kube-scheduler binds a victim first, the pod searches again.
+4. A victim cannot change its node for a while (:mod:`cool_downs`). It seeks its own victims on any node.
 """
 
 from __future__ import annotations
@@ -29,8 +31,10 @@ from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption import unbound
 from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
+from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
-from sharing_affinity.engine.features.preemption.unbound import Room
+from sharing_affinity.engine.features.preemption.unbound import Candidates, UnboundSearch
+from sharing_affinity.engine.features.preemption.victims import Option, Progress, UnfinishedError
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.backoff import Backoff
@@ -42,20 +46,23 @@ from sharing_affinity.engine.types import Changes, Notice, PodKey, Reason, Relea
 from sharing_affinity.locks import DeviceId
 
 DOUBLINGS: Final = 5
-"""The pause after an attempt that has cost something in vain, and how often it doubles."""
+"""How often a preemptor's back-off doubles while its victims lose their devices in vain."""
 TRIES: Final = 3
-"""Failed attempts after which plans no longer wait."""
+"""After this many failures, the preemptor may evict or move running pods instead."""
 _WHY: Final = "a pod of higher priority needs the device"
 
 
 @dataclass(eq=False)
 class Precedence(Reservation):
-    """The room that ``waiter`` gets. It has no devices if a plan has closed them."""
+    """Reserves devices for a preemptor while the claims of its unbound victims are deallocated.
+
+    ``option`` is None if the preemptor also evicts running pods, and has reserved the devices for that.
+    """
 
     waiter: Pod
-    room: Room
-    held: dict[str, tuple[DeviceId, ...]]
-    """The devices of each claim, by UID."""
+    option: Option | None
+    held: list[tuple[Claim, tuple[DeviceId, ...]]]
+    """The claims of the victims, with their devices."""
     deadline: float
     is_free: bool = False
     ordered: dict[str, float] = field(default_factory=dict)
@@ -63,7 +70,7 @@ class Precedence(Reservation):
 
     def __post_init__(self) -> None:
         self.owner, self.priority = Ref("Pod", *self.waiter.key), self.waiter.priority
-        self.devices = self.room.devices
+        self.devices = self.option.devices if self.option else ()
 
     def finding(self) -> Finding:
         return awaited_by(self.owner)
@@ -79,8 +86,8 @@ class GivingWay(Feature):
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._cool_downs = state, placer, CoolDowns(state, placer)
         self.by_pod: dict[PodKey, Precedence] = {}
-        self._queued: dict[PodKey, dict[str, list[Claim]] | None] = {}
-        """The pods to search for, with the nodes that are left once the search has begun."""
+        self._queued: dict[PodKey, tuple[Candidates, dict[str, Progress]]] = {}
+        """The pods to search for, with the state of a paused search."""
         self._order: list[tuple[int, str, PodKey]] = []
         self._later: dict[PodKey, float] = {}
         """The pods that search again at a time, or when another pod's turn on their nodes has ended."""
@@ -93,9 +100,9 @@ class GivingWay(Feature):
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         found = self.by_pod.get(pod.key)
-        if found is None or not (found.devices and self._remaining(found)):
+        if found is None or not (found.option and self._remaining(found)):
             return refusal
-        return replace(refusal, outlook=_outlook(found.room))
+        return replace(refusal, outlook=_outlook(found.option))
 
     def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         with suppress(NotReady):  # the pod has its next turn when its cool-down could end
@@ -113,7 +120,7 @@ class GivingWay(Feature):
 
     def _offer(self, pod: Pod) -> None:
         if pod.key not in self._queued and pod.key not in self.by_pod:
-            self._queued[pod.key] = None
+            self._queued[pod.key] = {}, {}
             heapq.heappush(self._order, rank(pod))
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
@@ -132,7 +139,7 @@ class GivingWay(Feature):
         self._review(now)
         while self._order and not self._state.holders.unextracted and more():
             key = (place := heapq.heappop(self._order))[2]
-            left = self._queued.pop(key)  # after an error, the pod waits for its next refusal
+            search = self._queued.pop(key)  # after an error, the pod waits for its next refusal
             if key in self.by_pod:  # its plan has come first
                 continue
             if now < (pause := self._backoff[key].until):
@@ -140,38 +147,31 @@ class GivingWay(Feature):
                 continue
             try:
                 soon = key in self._state.pods and self._cool_downs.is_running_for(self._state.pods[key], now)
-                left = self._placer.attempt(key, now, partial(self._step, left), soon)
-            except NotReady:
-                self._queued[key] = None
+                self._placer.attempt(key, now, partial(self._search, *search), soon)
+            except (NotReady, UnfinishedError) as reason:
+                self._queued[key] = search
                 heapq.heappush(self._order, place)
-                return
-            if left:
-                self._queued[key] = left
-                heapq.heappush(self._order, place)
+                if isinstance(reason, NotReady):
+                    return
 
-    def _step(self, left: dict[str, list[Claim]] | None, attempt: Attempt) -> dict[str, list[Claim]]:
-        """Try the next node. Returns the others."""
-        state, pod, now = self._state, attempt.pod, attempt.view.now
-        if not (left := unbound.by_node(attempt) if left is None else left):
-            return {}
-        found = left.pop(name := next(iter(left)))
-        claims = filter(None, (state.claims.get(claim.key) for claim in found))
-        others = [one for one in self.by_pod.values() if one.room.node == name]
-        taken = {uid for one in others for uid in one.held}
-        room = unbound.room_on(attempt, state.nodes[name], claims, taken) if name in state.nodes else None
-        if room is None:
-            if others:
+    def _search(self, candidates: Candidates, paused: dict[str, Progress], attempt: Attempt) -> None:
+        """Begin or continue the search for a pod's victims. If it finds some, reserve their devices."""
+        pod, now = attempt.pod, attempt.view.now
+        if not paused:
+            candidates |= unbound.candidates_for(self._state, pod)
+        taken = {claim.meta.uid for one in self.by_pod.values() for claim, _ in one.held}
+        if (option := UnboundSearch(attempt, paused).find(candidates, taken)) is None:
+            if any(p.option and {p.option.node, None} & candidates.keys() for p in self.by_pod.values()):
                 self._later[pod.key] = inf
-            return left
-        if room.holders:
-            self._begin(pod, room, now)
+            return
+        if option.released:
+            self._begin(pod, option, option.released, now)
         else:
             self._later[pod.key] = self._fail(pod.key, now)  # it fits, unless its turn says otherwise
-        state.pending.put(pod)  # its answer has changed
-        return {}
+        self._state.pending.put(pod)  # its answer has changed
 
     def delays_plan_for(self, key: PodKey) -> bool:
-        """Check whether a plan for a pod has to wait. After that, the pod is refused again."""
+        """Check whether a pod must not evict yet, because it may soon get devices without that."""
         is_paused = key in self._later and self._backoff[key].failures < TRIES
         return key in self.by_pod or key in self._cool_downs.kept or is_paused
 
@@ -182,19 +182,16 @@ class GivingWay(Feature):
         return key in self._queued
 
     def outlook(self, attempt: Attempt) -> Finding | None:
-        """Say who gives way to a refused pod, or would. Raises `Abort` and `NotReady`."""
-        if (found := self.by_pod.get(attempt.pod.key)) is not None and found.devices:
-            return _outlook(found.room)
-        for name, claims in unbound.by_node(attempt).items() if not attempt.pod.group else ():
-            node = self._state.nodes.get(name)
-            if node is not None and (room := unbound.room_on(attempt, node, claims)) and room.holders:
-                return _outlook(room)
-        return None
+        """Tell an unschedulable pod on which node unbound pods lose their devices to it, or would."""
+        option = found.option if (found := self.by_pod.get(attempt.pod.key)) else None
+        if option is None and not attempt.pod.group:
+            option = UnboundSearch(attempt, None).find(unbound.candidates_for(self._state, attempt.pod))
+        return _outlook(option) if option and option.released else None
 
     # --- taking ---
 
     def spare_victims(self, waiter: Pod, victims: Iterable[Pod], now: float) -> list[Pod]:
-        """Let the victims of a plan give way that can. Returns those that have to be evicted."""
+        """Deallocate the claims of unbound victims instead of evicting them. Returns the other victims."""
         state, holders, evicted = self._state, [], []
         for pod in victims:
             held = [claim for claim in state.claims_of(pod) if state.allocation_of(claim) is not None]
@@ -203,41 +200,37 @@ class GivingWay(Feature):
             else:
                 evicted.append(pod)
         if holders and waiter.key not in self.by_pod:
-            self._begin(waiter, Room("", tuple(holders), ()), now)
+            self._begin(waiter, None, holders, now)
         return evicted
 
-    def _begin(self, pod: Pod, room: Room, now: float) -> None:
-        state, uids = self._state, (holder.claim.meta.uid for holder in room.holders)
-        held = {uid: state.ledger.devices_of(uid) for uid in uids}
-        self.by_pod[pod.key] = precedence = Precedence(pod, room, held, now + durations.GIVING_WAY_DEADLINE)
+    def _begin(self, pod: Pod, option: Option | None, holders: Sequence[Holder], now: float) -> None:
+        state = self._state
+        held = [(one.claim, state.ledger.devices_of(one.claim.meta.uid)) for one in holders]
+        self.by_pod[pod.key] = precedence = Precedence(pod, option, held, now + durations.GIVING_WAY_DEADLINE)
         self._later.pop(pod.key, None)
         state.reservations.add(precedence)
-        state.withdrawn += filter(state.assumed.__contains__, held)
+        state.withdrawn += filter(state.assumed.__contains__, (claim.meta.uid for claim, _ in held))
 
     def releases(self, now: float) -> list[Release]:
-        """List the allocations to clear. An order is repeated until the watch shows its effect."""
+        """List the claims to deallocate. Each request is repeated until the watch shows its effect."""
         if not self.by_pod:
             return []
         self._review(now)
-        state, found = self._state, []
+        found, overdue = [], now - durations.GIVING_WAY_RELEASE_RETRY
         for precedence in self.by_pod.values():
             for claim in self._remaining(precedence):
                 meta, allocation = claim.meta, claim.allocation
-                if (
-                    allocation is not None
-                    and now >= precedence.ordered.get(meta.uid, -inf) + durations.GIVING_WAY_RELEASE_RETRY
-                ):
+                if allocation is not None and precedence.ordered.get(meta.uid, -inf) <= overdue:
                     precedence.ordered[meta.uid] = now
                     identity = (*meta.key, meta.uid, meta.resource_version)
-                    pods = {pod.meta.uid: pod.meta.name for pod in state.live_pods(claim)}
+                    pods = {pod.meta.uid: pod.meta.name for pod in self._state.live_pods(claim)}
                     found.append(Release(*identity, _WHY, pods, node=allocation.node or ""))
         return found
 
     def _remaining(self, precedence: Precedence) -> list[Claim]:
-        """List the claims that have not given way yet. One that has may hold other devices by now."""
-        state, claims = self._state, (holder.claim for holder in precedence.room.holders)
-        left = (c for c in claims if state.ledger.devices_of(c.meta.uid) == precedence.held[c.meta.uid] != ())
-        return [state.claims[claim.key] for claim in left]
+        """List the victims' claims that are still allocated on the same devices."""
+        left = (c for c, devices in precedence.held if self._state.ledger.devices_of(c.meta.uid) == devices)
+        return [self._state.claims[claim.key] for claim in left]
 
     def _review(self, now: float) -> None:
         state = self._state
@@ -294,5 +287,5 @@ class GivingWay(Feature):
         return bool(self._order or self.by_pod or self._later)
 
 
-def _outlook(room: Room) -> Finding:
-    return Cause.AWAITS_UNBOUND(claims=len(room.holders), node=room.node)
+def _outlook(option: Option) -> Finding:
+    return Cause.AWAITS_UNBOUND(claims=len(option.released), node=option.node)

@@ -13,14 +13,9 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.planner import (
-    NODES,
-    Option,
-    Planner,
-    Search,
-    UnfinishedError,
-)
+from sharing_affinity.engine.features.preemption.planner import Planner
 from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
 from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
@@ -45,7 +40,7 @@ class RepackAdmission(Admission):
     def __init__(self, plans: RepackPlans, placer: Placer, giving_way: GivingWay) -> None:
         super().__init__(plans, placer, giving_way)
         self._began: dict[PodKey, float] = {}
-        self._reading: dict[PodKey, dict[str, Search]] = {}
+        self._reading: dict[PodKey, dict[str, Progress]] = {}
         self._reads = 0
         """When planning began for pods, those that wait for reads, and `WorkloadObjects.revision` then."""
         self._survey: tuple[float, int, Survey] = (float("-inf"), 0, {})
@@ -103,7 +98,9 @@ class RepackAdmission(Admission):
         option, coming = self._repacking(attempt, planner.scope.searches) if repacks else (None, False)
         return option or super()._option(attempt, planner, closes, evicts=not coming)
 
-    def _repacking(self, attempt: Attempt, searches: dict[str, Search] | None) -> tuple[Option | None, bool]:
+    def _repacking(
+        self, attempt: Attempt, searches: dict[str, Progress] | None
+    ) -> tuple[Option | None, bool]:
         """Find the best moves, and whether the pod's room is coming without them."""
         now, began = attempt.now, self._began[attempt.pod.key]
         repacker = Repacker(self.plans, self.placer, now, began - durations.WORKLOAD_READ_FRESH)

@@ -1,4 +1,8 @@
-"""Finds the fewest moves that free devices for a refused pod."""
+"""Selects the replicas on one node that move to other devices, so that an unschedulable pod gets theirs.
+
+A moved pod is evicted only if its replacement has room elsewhere. So priorities do not count, and the fewest
+moves win. :mod:`victims` compares the nodes.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,8 @@ from typing import Final
 
 from sharing_affinity.api import Node
 from sharing_affinity.engine.features.preemption.holders import Holder
-from sharing_affinity.engine.features.preemption.planner import FULL, Cost, Option, Planner
+from sharing_affinity.engine.features.preemption.planner import Planner
+from sharing_affinity.engine.features.preemption.victims import FULL, Cost, Option
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
 from sharing_affinity.locks import DeviceId
 
@@ -17,14 +22,14 @@ _READS: Final = 60
 
 class RepackPlanner(Planner):
     def to_repack(self, repacker: Repacker, survey: Survey) -> Option | None:
-        """The fewest moves. The survey may be outdated."""
+        """Find the fewest pods to move. ``survey`` lists the devices worth trying, and may be outdated."""
         self._begin(evicts=False)
         nodes = {device.node for _, device in survey.values()}
         on_node = partial(self._repack_on, repacker, survey)
 
-        def is_final(best: Option | None) -> bool:
-            """No plan moves fewer pods than one, and no further node is judged without its workloads."""
-            return (best is not None and len(best.moves) == 1) or len(repacker.workloads.awaited) >= _READS
+        def is_final(best: Cost) -> bool:
+            """Stop when a single move is enough, or when too many controllers have yet to be read."""
+            return best.moved_pods == 1 or len(repacker.workloads.awaited) >= _READS
 
         return self._best("repack", on_node, None if "" in nodes else nodes, is_final) if survey else None
 
@@ -36,7 +41,7 @@ class RepackPlanner(Planner):
         movers = {
             device: holders
             for device in held
-            if device in survey and (sum(len(holder.pods) for holder in held[device]),) < bound
+            if device in survey and Cost(moved_pods=sum(len(holder.pods) for holder in held[device])) < bound
             if not (self._rests(device, True) or self._has_own_keys(device))
             if (holders := repacker.movers(*survey[device]))
         }
@@ -44,7 +49,7 @@ class RepackPlanner(Planner):
         for devices in self._sets(list(movers)):
             moving = {mover.pod.key: mover for device in devices for mover in movers[device]}
             pods = [mover.pod for mover in moving.values()]
-            if not pods or (len(pods),) >= bound or not repacker.is_allowed(pods):
+            if not pods or Cost(moved_pods=len(pods)) >= bound or not repacker.is_allowed(pods):
                 continue
             if not self._needs_help(node):
                 return None
@@ -57,6 +62,5 @@ class RepackPlanner(Planner):
                 self._attempt, node, option.devices, chosen, repacker.together(chosen)
             )
             if moves and outcome is not None:
-                bound = (len(moves),)
-                best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))
+                best, bound = option._replace(outcome=outcome, moves=tuple(moves)), option.cost
         return best
