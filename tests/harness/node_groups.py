@@ -117,6 +117,9 @@ class Scaling(Preempting):
                 "creationTimestamp": format_time(self.now),
             }
             self.show(self.admit(pod))
+        if (asked := orders.pending + len(orders.ask)) != fleet.group.asked_nodes:
+            raw = self.objects["SharingAffinityNodeGroup", "", self.group]
+            self.show({**raw, "status": {**raw.get("status", {}), "askedNodes": asked}})
         return orders
 
     def steer(self):

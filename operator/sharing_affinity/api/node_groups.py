@@ -51,6 +51,8 @@ class NodeGroup:
     unsupported: tuple[str, ...] = ()
     priority_cutoff: int = _LOWEST_PRIORITY
     """Pods with a lower priority neither ask for a node nor keep one."""
+    asked_nodes: int = 0
+    """From the status: the nodes that the operator has asked the autoscaler for, and that have not come."""
 
     @property
     def name(self) -> str:
@@ -87,4 +89,5 @@ def parse_node_group(raw: object) -> NodeGroup:
         pause=pause if status.integer("observedGeneration") == generation else Pause(),
         unsupported=spec.unknown(*_FIELDS),
         priority_cutoff=spec.integer("priorityCutoff", cutoff),
+        asked_nodes=status.integer("askedNodes"),
     )

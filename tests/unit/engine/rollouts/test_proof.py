@@ -9,6 +9,7 @@ from harness.rollouts import Rolling, WithWorkloads, annotate, down, full, nodes
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
+from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, ROLE_LABEL
 from sharing_affinity.api.reader import format_time
 
 
@@ -177,6 +178,16 @@ class WithNodeGroup(WithWorkloads, Scaling):
         self.boot("n1", devices=1)
         self.declare("Deployment", replicas=3)
         self.fill("a", n1=3)
+
+
+def test_a_tenant_with_the_labels_of_an_ask_pod_silences_no_verdict():
+    world = full()
+    world.show(group := node_group())
+    pod = o.pod("copy", namespace="other", resourceClaims=[], nodeName="n0")
+    pod["metadata"]["labels"] = {GROUP_LABEL: group["metadata"]["name"], ROLE_LABEL: ASK}
+    world.show(pod)
+    world.wait(60)
+    assert cause(world) is Cause.STALLED
 
 
 def test_a_node_that_was_asked_for_may_come():

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from sharing_affinity.api import Pod, names
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup, parse_node_group
-from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, ROLE_LABEL
+from sharing_affinity.api.placeholders import GROUP_LABEL, ROLE_LABEL
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -40,12 +40,12 @@ class NodeGroups(Feature):
             self._placeholders.pop(before.key, None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """A node that was asked for counts, whichever pod it is meant for."""
+        """A node that was asked for counts, whichever pod it is meant for. No tenant can write that status."""
         requests = (request for claim in self._state.open_claims(pods[0]) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
         return any(
-            self.placeholders(name, ASK) or (is_new and now >= group.pause.until)
-            for name, group in self.groups.items()
+            group.asked_nodes or (is_new and now >= group.pause.until)
+            for group in self.groups.values()
             if group.device_classes & classes
         )
 
