@@ -6,7 +6,6 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 
 from __future__ import annotations
 
-import weakref
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -17,6 +16,7 @@ from typing import Any
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.names import NODE_GROUP_KIND
 from sharing_affinity.engine import audit, durations
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.cycle import SchedulingCycle, found_no_node
@@ -33,6 +33,7 @@ from sharing_affinity.engine.features.preemption.outlook import describe
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.ranking.plain_pods import ranked_nodes
@@ -103,13 +104,15 @@ class Engine:
         self._placer = Placer(self._state)
         self._follow_ups = FollowUps(self._state)
         self._cycle = SchedulingCycle(self._state, self._placer)
-        self._rollouts, self._node_groups = Rollouts(self._state, self._placer), NodeGroups(self._state)
-        self._giving_way = GivingWay(self._state, self._placer)
-        preemption = Repacking if self.options.repack else Preemption
-        self._preemption = preemption(self._state, self._placer, self._giving_way)
-        on = (self._rollouts, self._giving_way, *([self._preemption] if makes_plans(self.options) else ()))
-        self._state.features += map(weakref.proxy, on)
-        self._node_planner = NodePlanner(self._state, self._placer, self._evaluations, self._node_groups)
+        self._handle = handle = Handle(self._state, self._placer, self._evaluations)
+        self._rollouts, self._node_groups = Rollouts(handle), NodeGroups(handle)
+        self._giving_way = GivingWay(handle)
+        self._preemption = (Repacking if self.options.repack else Preemption)(handle, self._giving_way)
+        self._state.switch(self._rollouts, on=True)
+        self._state.switch(self._giving_way, on=True)
+        self._state.switch(self._preemption, on=makes_plans(self.options))
+        self._state.routes[NODE_GROUP_KIND] = self._node_groups.route
+        self._node_planner = NodePlanner(handle, self._node_groups)
         self._releases = Releases(self._state)
         self._note = self._state.note
 
@@ -167,10 +170,8 @@ class Engine:
         """
         if self._state.device_index.busy:
             self._note(Changes(self._state.device_index.nearly_done()))
-        if (
-            self._state.holders.unextracted
-            and now < self._state.pending.leading_since + durations.TAKEOVER_CEL_WAIT
-        ):
+        is_new_leader = now < self._state.pending.leading_since + durations.TAKEOVER_CEL_WAIT
+        if self._state.holders.unextracted and is_new_leader:
             return ()  # the first pods would be refused for locks that are known in a moment
         decided: list[Decided] = []
         while more() and (turn := self._state.pending.next(now)) is not None:
@@ -282,14 +283,16 @@ class Engine:
         """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""
         self._state.workload_objects.wanted.clear()  # of questions in the middle of the first lists
         if not self._preempts() and any(pod.plan for pod in self._state.pods.values()):
-            self._state.features.append(weakref.proxy(self._preemption))  # only to remove these plans
+            self._state.switch(self._preemption, on=True)  # only to remove these plans
         for feature in self._state.features:
             feature.new_leader(now)
         self._state.pending.take_over(now)
 
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""
-        return tuple(describe(self._state, plan) for _, plan in sorted(self._preemption.plans.by_pod.items()))
+        return tuple(
+            describe(self._handle, plan) for _, plan in sorted(self._preemption.plans.by_pod.items())
+        )
 
     def reservations(self, now: float) -> tuple[Reserved, ...]:
         """The devices that are reserved, whole or in part, and for whom."""
@@ -305,7 +308,7 @@ class Engine:
 
     def queue_revision(self) -> int:
         """A number that changes with the set of pods that found no node. Then a new plan is urgent."""
-        return self._state.pending.revision
+        return self._state.pending.revision + self._preemption.admission.revision
 
     def scale_up_at_once(self, now: float) -> ScaleUp:
         """As :meth:`scale_up`, in one step."""
@@ -313,7 +316,7 @@ class Engine:
 
     def fleet(self, group: str, namespace: str, now: float = 0.0) -> Fleet | None:
         """The nodes of a node group, and its placeholders in ``namespace``. None: there is no such group."""
-        return fleet_of(self._state, self._node_groups, group, namespace, now)
+        return fleet_of(self._handle, self._node_groups, group, namespace, now)
 
     def orphans(self, namespace: str) -> list[Pod]:
         """The placeholders in ``namespace`` whose node group is not known."""
@@ -414,7 +417,9 @@ class Engine:
 
     def missing_costs(self, owner_uid: str) -> list[tuple[Pod, int]]:
         """The deletion costs to write to the pods of a controller."""
-        return self._rollouts.costs.due(owner_uid)
+        if not (costs := self._rollouts.costs.due(owner_uid)):
+            self._state.workload_objects.lacking_costs.pop(owner_uid, None)  # until one of its pods changes
+        return costs
 
     def stop_keeping(self) -> bool:
         """Keep no device for successors any longer, for callers whose time stands still. False: none was."""
@@ -464,7 +469,7 @@ class Engine:
 
         ``new_uuid`` is not used.
         """
-        return DrainSearch(self._preemption.plans, self._evaluations, now, repacking=repacking).run()
+        return DrainSearch(self._preemption.plans, now, repacking=repacking).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
         """The devices whose confirmed holders have different keys."""

@@ -1,7 +1,9 @@
-"""The scheduling cycle: decides on the pod whose turn it is, and assumes the placement or parks the pod.
+"""The scheduling cycle: finds a node and devices for the next pod of the queue.
 
-Equal pods share a refusal. The members of a gang have one turn together. The features learn of each pod that
-was placed or found no node (:mod:`extension_points`).
+On success, the allocation is assumed, so that the next cycle sees it before it is written. An unschedulable
+pod returns to the queue with its queueing hints. Its result is cached for pods with equal claims and
+constraints, so a thousand pending replicas cost one attempt. The members of a gang share one cycle, because
+all or none of them get devices.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced
 
 Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
-_PASSING: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
+_TRANSIENT: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
 _ABOUT_DEVICES: Final = (Cause.NO_GROUP_DEVICE, Cause.WITHDRAWN)
 
 
@@ -33,22 +35,25 @@ def found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
 
 
 class SchedulingCycle:
-    """`Engine` describes the methods that it shares with this class."""
+    """Schedules one pod or gang at a time, and calls the features at their extension points."""
 
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
 
     def take(self, turn: Turn, now: float, new_uuid: Callable[[], str], decide: Decide) -> list[Decided]:
-        """``decide`` is :meth:`Engine.decide`, which a subclass may override."""
+        """Run the cycle for a pod that has left the queue. Returns the results to write or report.
+
+        ``decide`` filters and scores the nodes. A subclass of `Engine` may replace it.
+        """
         state, key = self._state, turn.pod
         if state.groups.needed(state.pods[key]):
             return self._take_for_gang(turn, now, new_uuid)
-        like = likeness(state, key), *[feature.likeness(state.pods[key]) for feature in state.features]
+        like = likeness(state, key), *[feature.cache_key(state.pods[key]) for feature in state.features]
         if key[0] in state.exemptions:  # the lock limit then depends on the workload
             like = *like, workload_of(state.pods[key])
         standing = state.pending.standing(like)
         if standing is not None and standing.answer is not None and key not in state.reservations.by_waiter:
-            # An equal pod was refused, and no event since then could help.
+            # An equal pod is unschedulable, and no event since then has matched its queueing hints.
             return [self._decided(turn, standing.answer, state.pending.park(key, standing, now))]
         return self._end(turn, decide(key, now, new_uuid), like, now)
 
@@ -71,7 +76,7 @@ class SchedulingCycle:
             ends = (self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items())
             return list(chain.from_iterable(ends))
         plan.refusal = state.pending.steady(like, plan.refusal, now)
-        lasts = plan.refusal.reason not in _PASSING
+        lasts = plan.refusal.reason not in _TRANSIENT
         members.refused = complete and lasts
         parking = Parking(like, plan.refusal.hints, plan.refusal, plan.refusal.retry_at, patient=lasts)
         told = [key for one in (turn.pod, *plan.members) for key in state.pending.park(one, parking, now)]
@@ -85,25 +90,27 @@ class SchedulingCycle:
             parking = Parking(pod, lasting)
             self.assume(decision)
             for feature in self._state.features:
-                feature.placed(self._state.pods[pod], now)
+                feature.assumed(self._state.pods[pod], now)
         else:
             decision = pending.steady(like, decision, now)
-            passing = decision.reason in _PASSING
+            transient = decision.reason in _TRANSIENT
             # A finding about one pod or its claims does not apply to equal pods.
-            shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not passing)
+            shared = decision.reason is Reason.NOT_OURS or (decision.finding is None and not transient)
             shared |= decision.finding is not None and decision.finding.cause in _ABOUT_DEVICES
             back_off = durations.INITIAL_POD_BACKOFF
             if decision.finding == Cause.EARLIER_BINDS():
-                passing, shared, back_off = False, True, durations.BIND_WAIT_BACKOFF
+                transient, shared, back_off = False, True, durations.BIND_WAIT_BACKOFF
             common = decision
             if found_no_node(decision):
                 common = replace(decision, outlook=None)
                 for feature in self._state.features:
-                    common = feature.refused(self._state.pods[pod], common, now)
+                    common = feature.post_filter(self._state.pods[pod], common, now)
             hints = common.hints | lasting
-            parking = Parking(like if shared else pod, hints, common, common.retry_at, not passing, back_off)
+            parking = Parking(
+                like if shared else pod, hints, common, common.retry_at, not transient, back_off
+            )
         told, waiters = pending.park(pod, parking, now), self._state.reservations.by_waiter
-        # A pod with a reservation is parked with its equals, but has a message of its own.
+        # A preemptor waits in the queue with equal pods, but has a message of its own.
         others = [key for key in told if key not in waiters]
         if pod not in waiters:
             return [self._decided(turn, decision, others)]
@@ -119,6 +126,7 @@ class SchedulingCycle:
         return Decided(turn.pod, decision, uids, turn.unhinted, claim_uid, priority)
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
+        """Choose a node and devices for a pod, or say why it is unschedulable. This assumes nothing."""
         decision = self._placer.decide(pod, now, new_uuid, detail)
         if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
             plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)
@@ -132,6 +140,7 @@ class SchedulingCycle:
         return decision
 
     def assume(self, placed: Placed) -> Changes:
+        """Count an allocation in the cache before the API server has stored it."""
         state = self._state
         state.pending.happened(state.assume_placed(placed))
         # Often an equal pod follows. Its decision then finds the index up to date.

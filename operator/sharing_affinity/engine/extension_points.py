@@ -1,7 +1,8 @@
-"""The points at which optional features attach to the core, as plugins do to kube-scheduler.
+"""The extension points at which the core calls its features, as kube-scheduler calls its plugins.
 
-The core calls the features in `ClusterState.features`, and a feature that is off is not in that list. A
-feature acts on decisions only through its reservations (:mod:`reservations`).
+Rollouts, preemption, repacking and node groups are features. The core imports none of them, and calls only
+those that are on. A feature calls back through its `Handle`. It has no filter or score of its own: it keeps
+pods off devices only by reservations, so that scheduling, preemption and `explain` all see the same thing.
 """
 
 from __future__ import annotations
@@ -13,43 +14,49 @@ from sharing_affinity.engine.types import Changes, Unplaced
 
 
 class Feature:
-    """By default, nothing happens at each point."""
+    """The base class of a plugin. A plugin overrides the extension points that it needs."""
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes | None:
-        """Follow an event, also on a standby. ``None``: the pod did not exist, or is gone."""
+        """Handle a watch event of a pod, also on a replica that is not the leader. May requeue pods.
+
+        ``before`` is None for an added pod, and ``pod`` for a deleted one.
+        """
         return None
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
-        """Follow a claim that is about to lose its devices."""
+        """Handle a ResourceClaim that was deallocated or deleted, before the cache frees its devices."""
 
     def new_leader(self, now: float) -> None:
-        """Prepare for the first decision of a leader."""
+        """Prepare for the first scheduling cycle after this replica has won the leader election."""
 
-    def likeness(self, pod: Pod) -> Hashable:
-        """Return what else equal pods need in common to share a refusal."""
+    def cache_key(self, pod: Pod) -> Hashable:
+        """Return this feature's part of the key under which an unschedulable result is cached.
+
+        If one pod is unschedulable, the other pods with the same key are not tried.
+        """
         return None
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
-        """Add to the message of a pod that found no node. This must change no state."""
+        """Add to the message of an unschedulable pod. `explain` calls this too, so it must change nothing."""
         return refusal
 
-    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
-        """Follow a pod that found no node in its turn. The result may have further hints, or a retry time."""
+    def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        """Handle a pod for which no node is feasible. The result may add queueing hints, or a retry time."""
         return refusal
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """Check whether the feature is getting room for one of these equal pods, which found no node.
+        """Check whether the feature is evicting pods or adding nodes for one of these unschedulable pods.
 
-        If one of them ``is_new``, it is enough that the feature may still decide to.
+        If the pods were just created (``is_new``), it is enough that the feature may still do so.
         """
         return False
 
-    def placed(self, pod: Pod, now: float) -> None:
-        """Follow a pod that has got its devices in its turn."""
+    def assumed(self, pod: Pod, now: float) -> None:
+        """Handle a pod whose allocation was just assumed, before it is written to the API server."""
 
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
-        """Work in short steps between decisions, until ``more()`` is false."""
+        """Do background work in short steps between scheduling cycles, until ``more()`` is false."""
 
     def is_busy(self) -> bool:
-        """Check whether the feature needs spare time soon, also if nothing changes."""
+        """Check whether the feature has background work left, so that it is called without a new event."""
         return False

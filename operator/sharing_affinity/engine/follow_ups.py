@@ -140,10 +140,8 @@ class FollowUps:
             if pod.refusal.unallocated:
                 yield _on(pod, Step.CHECK, claims[0].meta.name, cleared.version), 0.0
             else:
-                yield (
-                    _on(pod, _way_to_wake(pod), claims[0].meta.name, cleared.version),
-                    durations.SCHEDULER_REFUSAL_DELAY,
-                )
+                wake = _on(pod, _way_to_wake(pod), claims[0].meta.name, cleared.version)
+                yield wake, durations.SCHEDULER_REFUSAL_DELAY
 
     def _may_move(self, pod: Pod, claim: Claim) -> bool:
         """Whether a refusal for an unallocated claim proves that no bind to the old node can follow.

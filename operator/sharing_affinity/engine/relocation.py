@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.engine.evaluations import Steps, at_once, catch_up
+from sharing_affinity.engine.evaluations import Steps, catch_up
 from sharing_affinity.engine.placement.filters.attempt import Attempt, IsExcluded, LiveAttempt
 from sharing_affinity.engine.placement.filters.ordinary import for_resources, tentative_holds
 from sharing_affinity.engine.placement.placer import Placer
@@ -45,13 +45,8 @@ class Lock(NamedTuple):
     surplus: int
 
 
-def loose_locks(state: ClusterState) -> list[Lock]:
-    """The locks whose holders may fit on fewer devices."""
-    return at_once(find_loose_locks(state))
-
-
 def find_loose_locks(state: ClusterState) -> Steps[list[Lock]]:
-    """As `loose_locks`, with a step for each pool and each lock. The state may change between two steps."""
+    """Find the locks whose holders may fit on fewer devices. The state may change between two steps."""
     held = {device: (device[0], state.ledger.occupancy(device).keys) for device in state.ledger.devices()}
     counts, uses, found = Counter(held.values()), list[DeviceUse](), list[Lock]()
     for pool in sorted({device[:2] for device, lock in held.items() if counts[lock] > 1}):

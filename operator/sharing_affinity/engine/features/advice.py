@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon
@@ -21,10 +22,9 @@ from sharing_affinity.engine.features.preemption.victims import NODES, Option
 from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.relocation import Lock, evictable_pods, loose_locks
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.lasting import outlast
+from sharing_affinity.engine.relocation import Lock
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
 from sharing_affinity.locks import DeviceId
@@ -42,9 +42,7 @@ def own_group(pod: Pod, nodes: Iterable[NodeVerdict], options: Options) -> Findi
     )
 
 
-def _group_against_evictions(
-    state: ClusterState, waiter: Pod, devices: Collection[DeviceId]
-) -> Finding | None:
+def _group_against_evictions(state: Handle, waiter: Pod, devices: Collection[DeviceId]) -> Finding | None:
     """Find a PodGroup on these devices, if the waiter outranks all their holders."""
     pods = [pod for holder in holders_of(state, devices) for pod in holder.pods]
     member = next((pod for pod in pods if pod.group), None)
@@ -54,12 +52,12 @@ def _group_against_evictions(
     group = f"{member.meta.namespace}/{member.group}"
     members = (pod for pod in state.pods.values() if pod.group and group_key(pod) == group_key(member))
     count = sum(not (pod.finished or pod.meta.deleting) for pod in members)
-    return Cause.GROUP_IN_THE_WAY(devices=names, group=group, pods=count).lasts(outlast(state, pods))
+    return Cause.GROUP_IN_THE_WAY(devices=names, group=group, pods=count).lasts(state.outlast(pods))
 
 
 def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
     """Find a budget that forbids the moves that would serve a pod. Raises `Abort` and `NotReady`."""
-    repacker = _AnyMoves(admission.plans, admission.placer, attempt.now)
+    repacker = _AnyMoves(admission.plans, attempt.now)
     if (wished := _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())) is None:
         return None
     allowance = Allowance.beside_plans(admission.plans, None)
@@ -69,7 +67,7 @@ def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | N
     return Cause.BUDGET_IN_THE_WAY(
         situation=Cause.COULD_REPACK(device="/".join(wished.devices[0][1:]), victims=len(wished.moves)),
         budget=f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}",
-    ).lasts(outlast(attempt.state, wished.victims))
+    ).lasts(admission.plans.state.outlast(wished.victims))
 
 
 class _AnyMoves(Repacker):
@@ -79,11 +77,11 @@ class _AnyMoves(Repacker):
 
 def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     """Say which setting would help a pod, or what keeps it from closing a device or from evicting."""
-    state, pod, plans = attempt.state, attempt.pod, admission.plans
-    cools_down = any(claim.meta.uid in state.node_backoff.cleared for claim in attempt.pod_claims.ours)
-    if cools_down and is_served_soon(admission.placer, state, pod, attempt.now):
+    state, pod, plans = admission.plans.state, attempt.pod, admission.plans
+    cools_down = state.revocable.cool_downs(attempt.pod_claims.ours)
+    if cools_down and is_served_soon(state, pod, attempt.now):
         return None
-    may_close, repacker = admission.may_close(attempt), Repacker(plans, admission.placer, attempt.now)
+    may_close, repacker = admission.may_close(attempt), Repacker(plans, attempt.now)
     if (own := plans.by_pod.get(pod.key)) is not None and own.content.replicas:
         return None
     mode, planner = state.options.lock_preemption, _planner(admission, attempt, 1)  # any plan shows enough
@@ -93,9 +91,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     repacking = None
     if may_close and admission.may_disrupt(pod, attempt.now):
         repacking = _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())
-        if repacking is not None and is_room_coming(
-            admission.placer, attempt, repacker.workloads, attempt.now
-        ):
+        if repacking is not None and is_room_coming(state, attempt, repacker.workloads, attempt.now):
             return None
     if repacking is not None:
         moves = len(repacking.moves)
@@ -107,7 +103,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         if wished and (budget := Allowance.beside_plans(plans, None).obstacle(wished.victims)):
             name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
             guarded = Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
-            return guarded.lasts(outlast(state, wished.victims))
+            return guarded.lasts(state.outlast(wished.victims))
         devices = own.content.devices if own else closing.devices if closing else ()
         if mode == LockPreemption.EVICT and (group := _group_against_evictions(state, pod, devices)):
             return group
@@ -129,7 +125,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     )
 
 
-def _is_one_exclusive(state: ClusterState, devices: Collection[DeviceId]) -> bool:
+def _is_one_exclusive(state: Handle, devices: Collection[DeviceId]) -> bool:
     """No new pod can join the holder of an exclusive device. Closing helps only to gather several."""
     if len(devices) != 1:
         return False
@@ -142,7 +138,7 @@ def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanne
     return RepackPlanner(admission.plans, attempt, admission.scope(attempt.now, nodes))
 
 
-def _spread_out(state: ClusterState, planner: Planner, repacker: Repacker) -> Finding | None:
+def _spread_out(state: Handle, planner: Planner, repacker: Repacker) -> Finding | None:
     """Count the devices of the pod's drivers that replicas hold without need, and say why they stay."""
     drivers = {driver for driver, _ in planner.locks}
 
@@ -150,7 +146,8 @@ def _spread_out(state: ClusterState, planner: Planner, repacker: Repacker) -> Fi
         holders = holders_of(state, (device.id for device in lock.devices))
         return any(pod.owner for holder in holders for pod in holder.pods)
 
-    locks = [lock for lock in loose_locks(state) if lock.devices[0].id[0] in drivers and has_replicas(lock)]
+    loose = at_once(state.loose_locks())
+    locks = [lock for lock in loose if lock.devices[0].id[0] in drivers and has_replicas(lock)]
     if not (devices := sum(lock.surplus for lock in locks)):
         return None
 
@@ -158,7 +155,7 @@ def _spread_out(state: ClusterState, planner: Planner, repacker: Repacker) -> Fi
         groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
         return next(groups, None) or repacker.objection(pods)
 
-    stays = (why_stays(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
+    stays = (why_stays(state.evictable_pods(one.id)) for lock in locks for one in lock.emptiable)
     usual = Counter(filter(None, stays)).most_common(1)
     return Cause.SPREAD_OUT(devices=devices, why=f"; a holder stays because {usual[0][0]}" if usual else "")
 

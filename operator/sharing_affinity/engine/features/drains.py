@@ -26,16 +26,13 @@ from sharing_affinity.api.controllers import Ref, controller_of
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.jobs import Evicted
 from sharing_affinity.engine import relocation as planned
-from sharing_affinity.engine.evaluations import Evaluations, at_once, until_ready
+from sharing_affinity.engine.evaluations import at_once, until_ready
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.repacking.repacker import Repacker
-from sharing_affinity.engine.placement.candidates.node_order import choose
-from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
-from sharing_affinity.engine.relocation import Lock, Relocation, evictable_pods, loose_locks, mover_of
+from sharing_affinity.engine.relocation import Lock, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId
@@ -75,7 +72,7 @@ class _JobLosses:
     each later drain of a device that it could join counts as a further eviction.
     """
 
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: Handle) -> None:
         self._state = state
         self._ending = Counter(controller_of(state.pods[key]) for key in state.terminating)
         self._pods: dict[Ref, dict[PodKey, Evicted]] = {}
@@ -110,14 +107,9 @@ class _JobLosses:
 
 
 class DrainSearch:
-    def __init__(self, plans: Plans, evaluations: Evaluations, now: float, *, repacking: bool) -> None:
-        self._state, self._placer, self._evaluations, self._now = (
-            plans.state,
-            Placer(plans.state),
-            evaluations,
-            now,
-        )
-        self._repacker = Repacker(plans, self._placer, now) if repacking else None
+    def __init__(self, plans: Plans, now: float, *, repacking: bool) -> None:
+        self._state, self._now = plans.state, now
+        self._repacker = Repacker(plans, now) if repacking else None
         self._emptied: set[DeviceId] = set()
         self._jobs = _JobLosses(plans.state)
 
@@ -125,8 +117,8 @@ class DrainSearch:
         state, tried, decisions = self._state, 0, 0
         found: list[Drain] = []
         targets: set[DeviceId] = set()
-        candidates = [(lock, device) for lock in loose_locks(state) for device in lock.emptiable]
-        with WhatIf(state) as played:
+        candidates = [(lock, device) for lock in at_once(state.loose_locks()) for device in lock.emptiable]
+        with state.what_if() as played:
             for lock, device in sorted(candidates, key=lambda c: (len(c[1].occupancy.holds), c[1].id)):
                 if device.id in targets or not (movers := self._movers(lock, device)):
                     continue
@@ -143,17 +135,17 @@ class DrainSearch:
         return Drains(tuple(found), complete=True)
 
     def _evaluate(self) -> None:
-        self._evaluations.run(1000)
+        self._state.evaluations.run(1000)
 
     def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
         """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
         if self._repacker is not None:
             return self._repacker.movers(lock, device)
-        if any(stuck_on(self._state, [device.id], self._now)):
+        if any(self._state.stuck_on([device.id], self._now)):
             return []
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
-        pods = [*map(self._state.workloads().replacement, evictable_pods(self._state, device.id))]
-        movers = [mover_of(self._state, pod) for pod in pods if isinstance(pod, Pod)]
+        pods = [*map(self._state.workloads().replacement, self._state.evictable_pods(device.id))]
+        movers = [self._state.mover_of(pod) for pod in pods if isinstance(pod, Pod)]
         if len(movers) < len(pods):
             return []
         requests = (request for _, claims in movers for claim in claims for request in claim.requests)
@@ -164,8 +156,8 @@ class DrainSearch:
         self, device: DeviceUse, movers: list[planned.Mover], played: WhatIf
     ) -> list[planned.Move] | None:
         """The moves last as long as ``played``. Raises `NotReady`."""
-        with suppress(Abort), WhatIf(self._state) as world:
-            relocation = Relocation(self._state, self._placer, world, self._now, self._now)
+        with suppress(Abort), self._state.what_if() as world:
+            relocation = self._state.relocation(world, self._now, self._now)
             closed = {*self._emptied, device.id}
             if self._repacker is not None:
                 together = self._repacker.together(movers)
@@ -190,7 +182,7 @@ class DrainSearch:
             attempt = relocation.attempt(mover, cordoned.__contains__)
             if attempt is None:
                 return None
-            if (winner := best_fitting(attempt, choose(state, attempt.reader, attempt.pod_claims))) is None:
+            if (winner := best_fitting(attempt, state.choose(attempt.pod_claims))) is None:
                 return None
             results = (chosen for results in winner.solution.results for chosen in results)
             new = {

@@ -139,6 +139,16 @@ class Placer:
                 )
         return None
 
+    def serves_new_node(self, pod: Pod, claims: Sequence[Claim], node: Node) -> bool:
+        """Check whether these claims could be allocated for a node that does not exist. Raises `NotReady`."""
+        pod_claims = self.reader.sort(pod, claims)
+        try:
+            return bool(pod_claims and Attempt(self._state, self.reader, pod_claims, inf).search(node))
+        except Abort:
+            return False
+        finally:
+            self._state.pool_cache.forget_node(node.name)
+
     def _make_way(self, pod: Pod, world: WhatIf, now: float) -> View:
         world.count(pod, "")  # the pod is not its own neighbour
         view = View(self._state.reservations, pod, now)

@@ -6,7 +6,7 @@
    node for a while, longer each time. After a failed binding condition the first pause is short, because the
    next attempt on the same device may succeed.
 
-:mod:`follow_ups` ends a cool-down early. :mod:`cool_downs` extends that of a claim which gave way.
+:mod:`follow_ups` ends a cool-down early. :mod:`revocable` extends that of a claim which gave way.
 """
 
 from __future__ import annotations

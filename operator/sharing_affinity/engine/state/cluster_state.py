@@ -9,6 +9,7 @@ Each event returns what it changed, with the hints for refused pods (:mod:`hints
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
@@ -245,10 +246,16 @@ class ClusterState:
         keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)
         return [self.claims[key] for key in keys if key in self.claims]
 
+    def users_of(self, claim: ClaimKey) -> list[Pod]:
+        """List the pods that reference a claim."""
+        return [self.pods[key] for key in self.pods_of_claim.get(claim, ())]
+
     def pods_on(self, device: DeviceId) -> list[Pod]:
         """List the pods whose claims are allocated on a device."""
-        claims = ((hold.namespace, hold.claim) for hold in self.ledger.occupancy(device).holds)
-        return [self.pods[key] for claim in claims for key in self.pods_of_claim.get(claim, ())]
+        return [p for h in self.ledger.occupancy(device).holds for p in self.users_of((h.namespace, h.claim))]
+
+    def devices_of(self, pod: Pod) -> tuple[DeviceId, ...]:
+        return tuple(one for claim in self.claims_of(pod) for one in self.ledger.devices_of(claim.meta.uid))
 
     def open_claims(self, pod: Pod) -> list[Claim]:
         return [claim for claim in self.claims_of(pod) if self.allocation_of(claim) is None]
@@ -264,6 +271,25 @@ class ClusterState:
         slices |= changes.slices
         problems += changes.problems
         return changes
+
+    def switch(self, feature: Feature, *, on: bool) -> None:
+        """Begin or stop calling a feature at the extension points."""
+        self.features = [one for one in self.features if one != feature] + [weakref.proxy(feature)] * on
+
+    def await_classes(self, classes: dict[str, Finding]) -> Changes:
+        """Let the pods of these DeviceClasses wait for the operator, although no device is published yet."""
+        changed, self.awaited_classes = self.awaited_classes.items() ^ classes.items(), classes
+        return Changes(frozenset(hints.device_class(name) for name, _ in changed))
+
+    def without_nodes(self) -> ClusterState:
+        """Make a separate state with the same DeviceClasses, drivers and driver-wide DeviceTaintRules."""
+        other = ClusterState(replace(self.options, fence_settle=0.0), self.extractions, self.selectors)
+        other.classes.update(self.classes)
+        other.pool_cache.drivers.update(self.pool_cache.drivers)
+        for rule in self.pool_cache.rules.values():
+            if not rule.pool:
+                other.take("DeviceTaintRule", rule, 0.0)
+        return other
 
     def observe(self, event: Event, now: float) -> Changes:
         if isinstance(event, Gone):
@@ -321,8 +347,8 @@ class ClusterState:
                 self._note_settings(claim, now)
 
     def _note_settings(self, claim: Claim, now: float) -> None:
-        for key in self.pods_of_claim.get(claim.key, ()):
-            self._note_use(self.pods[key], [claim], now)
+        for pod in self.users_of(claim.key):
+            self._note_use(pod, [claim], now)
         self.last_settings.holder_ending(claim.meta.uid)
 
     def _note_use(self, pod: Pod, claims: Iterable[Claim], now: float) -> None:

@@ -50,8 +50,7 @@ def _is_overdue(state: ClusterState, due: float | None, now: float) -> bool:
 
 def stuck_users(state: ClusterState, claim: Claim, now: float) -> list[Stuck]:
     """List what keeps a claim from being released. Empty: the claim is not stuck."""
-    users = [state.pods[key] for key in state.pods_of_claim.get(claim.key, ())]
-    users = [pod for pod in users if claim.owner_pod in ("", pod.meta.uid)]
+    users = [pod for pod in state.users_of(claim.key) if claim.owner_pod in ("", pod.meta.uid)]
     if not users:
         # The garbage collector deletes the claim of a pod that is gone, and a finalizer then keeps it.
         due = parse_time(claim.meta.deletion_time) if claim.meta.deleting and claim.owner_pod else None
@@ -89,5 +88,4 @@ def suspect_devices(state: ClusterState, now: float) -> set[DeviceId]:
     overdue = format_time(max(now - state.options.reopen_after, 0.0)) if state.terminating else ""
     pods = [pod for key in state.terminating if (pod := state.pods[key]).meta.deletion_time <= overdue]
     pods += (pod for node in state.down_nodes for pod in state.usage.load(node).pods.values())
-    claims = (claim for pod in pods if pod.claims for claim in state.claims_of(pod))
-    return {device for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
+    return {device for pod in pods if pod.claims for device in state.devices_of(pod)}

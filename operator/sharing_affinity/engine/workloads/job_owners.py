@@ -46,9 +46,8 @@ class JobOwners:
             return JobOwner(_owner(view))
         # An earlier read may have seen another Job of this name, or none. Timestamps have whole seconds.
         created = min((parse_time(pod.meta.created) or -inf) + 1, now)
-        view, is_awaited = self._read(
-            job, created if job in self._views else max(created, now - durations.WORKLOAD_READ_RETRY)
-        )
+        since = created if job in self._views else max(created, now - durations.WORKLOAD_READ_RETRY)
+        view, is_awaited = self._read(job, since)
         return JobOwner(None if is_awaited else _owner(view), is_awaited)
 
     def likeness(self, pod: Pod) -> Ref | None:
@@ -60,9 +59,8 @@ class JobOwners:
     def found(self, views: Iterable[object], now: float) -> bool:
         """Follow objects that were read. Returns whether a Job with such a controller is among them."""
         seen = {owner.namespace for view in views if (owner := _owner(view))}
-        kept = {
-            name: time for name, time in self.namespaces.items() if time >= now - durations.JOB_OWNER_MEMORY
-        }
+        oldest = now - durations.JOB_OWNER_MEMORY
+        kept = {name: time for name, time in self.namespaces.items() if time >= oldest}
         self.discovered |= seen - kept.keys()
         self.namespaces = kept | dict.fromkeys(seen, now)
         return bool(seen)

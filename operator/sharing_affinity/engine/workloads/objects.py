@@ -176,9 +176,8 @@ class WorkloadObjects:
     def note(self, answers: Answers, asked_at: float) -> None:
         """Take the answers to requests that were sent after ``asked_at``."""
         self.revision += 1
-        for ref in [
-            ref for ref, (at, _) in self._reads.items() if at < asked_at - durations.WORKLOAD_READ_EXPIRY
-        ]:
+        oldest = asked_at - durations.WORKLOAD_READ_EXPIRY
+        for ref in [ref for ref, (at, _) in self._reads.items() if at < oldest]:
             del self._reads[ref]
             self.views.pop(ref, None)
         for ref in (*answers.found, *answers.failed):

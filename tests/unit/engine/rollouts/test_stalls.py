@@ -21,7 +21,6 @@ from harness.rollouts import (
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.api.replicas import DELETION_COST
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
-from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.state.what_if import WhatIf
 
 
@@ -237,4 +236,4 @@ def test_a_rehearsed_pod_spreads_although_the_cluster_does_not_know_it():
     state = w.engine._state
     waiter = state.pods["default", w.pod("web", replica=True)]
     with WhatIf(state) as world:
-        assert Rehearsal(state, Placer(state), world, waiter, w.now).arrive().node == "n002"
+        assert Rehearsal(w.engine._handle, world, waiter, w.now).arrive().node == "n002"

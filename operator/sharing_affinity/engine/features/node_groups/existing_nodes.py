@@ -12,12 +12,9 @@ from functools import partial
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.node_groups.planned_locks import PlannedLocks, clean_among
 from sharing_affinity.engine.features.node_groups.waiting import first_waiting, still_waits
-from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.population import Population
@@ -26,8 +23,8 @@ from sharing_affinity.nodes.population import Population
 class ExistingNodes:
     """``population`` is the fork of the plan, which gets the planned nodes and pods."""
 
-    def __init__(self, state: ClusterState, placer: Placer, population: Population, now: float) -> None:
-        self.state, self._placer, self.population = state, placer, population
+    def __init__(self, state: Handle, population: Population, now: float) -> None:
+        self.state, self.population = state, population
         self.locks = PlannedLocks(state, now)
         self._soon = state.soon(now)
         self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
@@ -37,22 +34,22 @@ class ExistingNodes:
     def nodes_for(self, pods: Iterable[Pod]) -> list[str] | None:
         """The nodes with a device that may have room for equal pods, the best last. Raises `NotReady`."""
         pod = first_waiting(self.state, pods)
-        return self._placer.attempt(pod.key, self._soon, self._choose) if pod is not None else None
+        return self.state.placer.attempt(pod.key, self._soon, self._choose) if pod is not None else None
 
     def _choose(self, attempt: Attempt) -> list[str]:
         unfit = self._unfit.get(_filtered_by(attempt.pod), ())
-        choice = choose(self.state, attempt.reader, attempt.pod_claims)
+        choice = self.state.choose(attempt.pod_claims)
         return [name for name, _ in choice.tiers(pack=True) if name not in unfit][::-1]
 
     def place(self, pod: Pod, name: str) -> bool:
         """Plan a pod on a node if it fits there. Raises `NotReady`."""
         work = partial(self._place, self.state.nodes[name]) if name in self.state.nodes else None
-        return bool(work and self._placer.attempt(pod.key, self._soon, work))
+        return bool(work and self.state.placer.attempt(pod.key, self._soon, work))
 
     def _place(self, node: Node, attempt: Attempt) -> bool:
         pod, pod_claims = attempt.pod, attempt.pod_claims
         concerned = self.population.concerns(pod)
-        with WhatIf(self.state) as world:
+        with self.state.what_if() as world:
             for earlier, holds in self.planned.get(node.name, ()):
                 if still_waits(self.state, earlier):
                     world.count(earlier, node.name)

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import weakref
 from collections.abc import Sequence
 
-from sharing_affinity.api import Pod, names
+from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup, parse_node_group
 from sharing_affinity.api.placeholders import GROUP_LABEL, ROLE_LABEL
-from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.nodes.callbacks import weakly
@@ -25,13 +23,11 @@ def is_placeholder(pod: Pod) -> bool:
 class NodeGroups(Feature):
     """The SharingAffinityNodeGroups, and their placeholders."""
 
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: Handle) -> None:
         self._state = state
         self.groups: dict[str, NodeGroup] = {}
         self._placeholders: dict[PodKey, Pod] = {}
-        state.routes[names.NODE_GROUP_KIND] = Route(
-            parse_node_group, weakly(self._apply), weakly(self._remove)
-        )
+        self.route = Route(parse_node_group, weakly(self._apply), weakly(self._remove))
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if pod is not None and is_placeholder(pod):
@@ -40,7 +36,7 @@ class NodeGroups(Feature):
             self._placeholders.pop(before.key, None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """A node that was asked for counts, whichever pod it is meant for. No tenant can write that status."""
+        """A node that was asked for counts, whichever pod it is meant for. Tenants cannot forge this."""
         requests = (request for claim in self._state.open_claims(pods[0]) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
         return any(
@@ -62,26 +58,19 @@ class NodeGroups(Feature):
     def _apply(self, group: NodeGroup, _now: float) -> Changes:
         if not self.groups:
             self._placeholders = {key: pod for key, pod in self._state.pods.items() if is_placeholder(pod)}
-            self._state.features.append(weakref.proxy(self))
+            self._state.switch(self, on=True)
         self.groups[group.name] = group
         return self._announce()
 
     def _remove(self, key: tuple[str, str], _now: float) -> Changes:
         if self.groups.pop(key[1], None) is not None and not self.groups:
-            self._state.features.remove(self)
+            self._state.switch(self, on=False)
             self._placeholders = {}
         return self._announce()
 
     def _announce(self) -> Changes:
         """Tell the core which DeviceClasses get devices from a group. Their pods wait for the operator."""
-        before, self._state.awaited_classes = (
-            self._state.awaited_classes,
-            {
-                device_class: Cause.NO_GROUP_DEVICE(device_class=device_class, group=name)
-                for name, group in sorted(self.groups.items(), reverse=True)
-                for device_class in group.device_classes
-            },
-        )
-        return Changes(
-            frozenset(hints.device_class(n) for n, _ in before.items() ^ self._state.awaited_classes.items())
-        )
+        groups = sorted(self.groups.items(), reverse=True)
+        found = ((one, name) for name, group in groups for one in group.device_classes)
+        awaited = {one: Cause.NO_GROUP_DEVICE(device_class=one, group=name) for one, name in found}
+        return self._state.await_classes(awaited)

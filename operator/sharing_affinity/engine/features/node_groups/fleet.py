@@ -22,7 +22,7 @@ from sharing_affinity.engine.features.node_groups.group_nodes import (
     room_left,
     usable_devices,
 )
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 
 
 class Unused(NamedTuple):
@@ -52,7 +52,7 @@ class Fleet:
     """Whether a node has only holders that are being deleted. They stop counting without an event."""
 
 
-def fleet_of(state: ClusterState, groups: NodeGroups, name: str, namespace: str, now: float) -> Fleet | None:
+def fleet_of(state: Handle, groups: NodeGroups, name: str, namespace: str, now: float) -> Fleet | None:
     if (group := groups.groups.get(name)) is None:
         return None
 
@@ -70,6 +70,6 @@ def fleet_of(state: ClusterState, groups: NodeGroups, name: str, namespace: str,
     )
 
 
-def _unused(state: ClusterState, node: Node) -> Unused:
+def _unused(state: Handle, node: Node) -> Unused:
     has_devices = usable_devices(own_pools(state, node), shared=True) > 0 or has_withdrawn(state, node)
     return Unused(has_devices, room_left(state, node), is_bare(state, node), is_out_of_service(state, node))

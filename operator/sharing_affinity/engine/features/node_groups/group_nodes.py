@@ -12,14 +12,14 @@ from sharing_affinity.api.placeholders import ASK, KEEP
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups, is_placeholder
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.nodes import Load
 from sharing_affinity.pools import Pool
 
 _REMOVAL_TAINTS: Final = ("karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler")
 
 
-def members(state: ClusterState, group: NodeGroup) -> list[Node]:
+def members(state: Handle, group: NodeGroup) -> list[Node]:
     wanted = group.node_selector.items()
     names = min((state.labelled.get(pair, ()) for pair in wanted), key=len, default=state.nodes)
     return [node for name in names if (node := state.nodes[name]).labels.items() >= wanted]
@@ -35,17 +35,16 @@ def is_overhead(pod: Pod) -> bool:
     return pod.controller.startswith(("DaemonSet/", "Node/"))
 
 
-def has_holder(state: ClusterState, group: NodeGroup, node: str, now: float) -> bool:
+def has_holder(state: Handle, group: NodeGroup, node: str, now: float) -> bool:
     """Whether a pod that is worth a node holds a device with sharing affinity there.
 
     A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
     """
     for pod in state.usage.load(node).pods.values():
-        for claim in state.claims_of(pod) if pod.claims and _is_worth_a_node(pod, group, now) else ():
-            for device in state.ledger.devices_of(claim.meta.uid):
-                pool = state.pools.get(device[:2])
-                if pool is None or pool.affinity:
-                    return True
+        for device in state.devices_of(pod) if pod.claims and _is_worth_a_node(pod, group, now) else ():
+            pool = state.pools.get(device[:2])
+            if pool is None or pool.affinity:
+                return True
     return False
 
 
@@ -55,18 +54,18 @@ def _is_worth_a_node(pod: Pod, group: NodeGroup, now: float) -> bool:
     return not (overdue or is_overhead(pod) or pod.priority < group.priority_cutoff)
 
 
-def is_bare(state: ClusterState, node: Node) -> bool:
+def is_bare(state: Handle, node: Node) -> bool:
     """Whether a node has published no device with sharing affinity, as while it starts."""
     published = any(pool.affinity and pool.devices for pool in own_pools(state, node))
     return not published and not has_withdrawn(state, node)
 
 
-def has_withdrawn(state: ClusterState, node: Node) -> bool:
+def has_withdrawn(state: Handle, node: Node) -> bool:
     """Whether a node has devices with sharing affinity that are in use, and not published."""
     return any(pool.id in state.withdrawals.by_pool() for pool in own_pools(state, node))
 
 
-def is_out_of_service(state: ClusterState, node: Node) -> bool:
+def is_out_of_service(state: Handle, node: Node) -> bool:
     """Whether a node has started, and then has died or had a device drained."""
     devices = [device for pool in own_pools(state, node) if pool.affinity for device in pool.devices]
     drained = any(taint.key == CORDON.key for device in devices for taint in device.taints)
@@ -79,7 +78,7 @@ def is_out_of_service(state: ClusterState, node: Node) -> bool:
     return any(pod.phase == "Running" and not is_overhead(pod) for pod in users)
 
 
-def not_coming(state: ClusterState, groups: NodeGroups, group: NodeGroup) -> set[str]:
+def not_coming(state: Handle, groups: NodeGroups, group: NodeGroup) -> set[str]:
     """The nodes that cannot turn out to be planned ones. A node that has come may still lack a driver."""
     kept = {pod.node_name for pod in groups.placeholders(group.name, KEEP)}
     asked = min((pod.meta.created for pod in groups.placeholders(group.name, ASK)), default=None)
@@ -92,13 +91,13 @@ def room_beside(node: Node, load: Load) -> Amounts:
     return {name: amount - load.amounts.get(name, 0) for name, amount in node.allocatable.items()}
 
 
-def room_left(state: ClusterState, node: Node) -> Amounts:
+def room_left(state: Handle, node: Node) -> Amounts:
     """The resources that all pods but the placeholders leave on a node."""
     load = state.usage.load(node.name)
     return room_beside(node, load.without(key for key, pod in load.pods.items() if is_placeholder(pod)))
 
 
-def own_pools(state: ClusterState, node: Node) -> list[Pool]:
+def own_pools(state: Handle, node: Node) -> list[Pool]:
     """The usable pools that belong to this node alone."""
     pools = (node_pool.pool for node_pool in state.pool_cache.node_pools(node))
     return [pool for pool in pools if pool.node_name and pool.usable]

@@ -20,8 +20,8 @@ from sharing_affinity.engine.features.node_groups.constraints import (
 from sharing_affinity.engine.features.node_groups.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import INSTANCE_TYPE, Sample, Samples, blank
 from sharing_affinity.engine.features.node_groups.waiting import first_waiting
-from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.domains import ZONE
 from sharing_affinity.nodes.node_fit import NodeFit
@@ -61,7 +61,7 @@ class Offers:
 
 
 def find_offers(
-    state: ClusterState,
+    state: Handle,
     population: Population,
     sample_devices: SampleDevices,
     samples: Samples,
@@ -75,7 +75,7 @@ def find_offers(
     tied = any(state.tied_to(claim, pod.key) for claim in open_claims)
     if tied or any(held.node for held in allocations.values()) or not open_claims:
         return None
-    if (fit.volumes and fit.volumes.problem) or not ClaimReader(state).would_serve(pod, open_claims):
+    if (fit.volumes and fit.volumes.problem) or not state.placer.reader.would_serve(pod, open_claims):
         return None
     constraints = constraints_of(pod, fit.volumes.affinities() if fit.volumes else (), group.node_selector)
     if not constraints:
@@ -83,9 +83,8 @@ def find_offers(
     offers = Offers(group, constraints, fit)
     candidates = [s for s in samples.matching(constraints) if not _lacks_devices(state, s, open_claims)]
     far = [claim for claim in open_claims if remote.is_remote(state, claim)]
-    if far and not remote.has_room(
-        state, pod, far, candidates[0].node if candidates else blank(group.node_selector)
-    ):
+    node = candidates[0].node if candidates else blank(group.node_selector)
+    if far and not state.placer.serves_new_node(pod, far, node):
         return None
     near = [claim for claim in open_claims if claim not in far]
     if not near or not candidates:
@@ -100,7 +99,7 @@ def find_offers(
     return offers
 
 
-def _lacks_devices(state: ClusterState, sample: Sample, claims: Sequence[Claim]) -> bool:
+def _lacks_devices(state: Handle, sample: Sample, claims: Sequence[Claim]) -> bool:
     """Whether the claims may match devices that were withdrawn from the node of a sample."""
     return any(
         state.device_index.may_match(state.classes[spec.device_class], driver)
@@ -136,7 +135,7 @@ def _try_samples(
         offers.by_sample = {s: o._replace(required=o.required | pins) for s, o in offers.by_sample.items()}
 
 
-def _may_lock(state: ClusterState, group: NodeGroup, claims: Sequence[Claim]) -> bool:
+def _may_lock(state: Handle, group: NodeGroup, claims: Sequence[Claim]) -> bool:
     """Whether an unknown node may serve the claims: their classes exist, and not all only join locks."""
     wanted = [
         (claim, {spec.device_class for _, spec in request.alternatives()})

@@ -6,9 +6,8 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.placement.candidates.headroom import limit_on
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.locks import DeviceId, Hold, Ledger
 
@@ -21,7 +20,7 @@ def clean_among(holds: _Holds, ledger: Ledger) -> Iterator[DeviceId]:
 
 
 class PlannedLocks:
-    def __init__(self, state: ClusterState, now: float) -> None:
+    def __init__(self, state: Handle, now: float) -> None:
         self._state, self._now = state, now
         self._first: dict[tuple[str, str], dict[Hashable, PodKey]] = {}
         """By driver and namespace, each further device with the first pod that gets it."""
@@ -65,6 +64,6 @@ class PlannedLocks:
             if spec.admin or (device_class := state.classes.get(spec.device_class)) is None:
                 continue
             if (matches := state.device_index.known(device_class, spec)) is not None and matches.verdicts:
-                yield from (one[0] for one in matches.sets if limit_on(state, pod.key[0], *one) is not None)
+                yield from (one[0] for one in matches.sets if state.limit_on(pod.key[0], *one) is not None)
             else:
                 yield from (d for d in state.lock_limits if state.device_index.may_match(device_class, d))

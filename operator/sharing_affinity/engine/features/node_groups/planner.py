@@ -25,7 +25,7 @@ from sharing_affinity.api.node_groups import Autoscaler, NodeGroup
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.placeholders import ASK, Wish
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.evaluations import Evaluations, Steps, until_ready
+from sharing_affinity.engine.evaluations import Steps, until_ready
 from sharing_affinity.engine.features.node_groups.constraints import as_selector
 from sharing_affinity.engine.features.node_groups.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
@@ -45,8 +45,7 @@ from sharing_affinity.engine.features.node_groups.waiting import (
     parties,
     still_waits,
 )
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.device_index import TooManySignatures
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.nodes.domains import ZONE
@@ -68,10 +67,8 @@ _ANY_NODE: Final = NodeGroup(
 class NodePlanner:
     """Keeps the samples from one plan to the next."""
 
-    def __init__(
-        self, state: ClusterState, placer: Placer, evaluations: Evaluations, groups: NodeGroups
-    ) -> None:
-        self._state, self._placer, self._evaluations, self._groups = state, placer, evaluations, groups
+    def __init__(self, state: Handle, groups: NodeGroups) -> None:
+        self._state, self._groups = state, groups
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
 
@@ -96,8 +93,8 @@ class NodePlanner:
         if waiting:
             whole = any(state.population.concerns(b.pods[0]) for party in waiting for b in party.batches)
             population = yield from state.population.fork(whole=whole)
-            existing = ExistingNodes(state, self._placer, population, now)
-            plan = _Packing(self._groups, existing, self._evaluations, result)
+            existing = ExistingNodes(state, population, now)
+            plan = _Packing(self._groups, existing, result)
             for key, group in groups.items():
                 needs = result.groups[group.name]
                 room = 0 if now < group.pause.until else group.max_nodes - len(needs.held)
@@ -108,10 +105,8 @@ class NodePlanner:
 
 
 class _Packing:
-    def __init__(
-        self, known: NodeGroups, existing_nodes: ExistingNodes, evaluations: Evaluations, result: ScaleUp
-    ) -> None:
-        self._existing_nodes, self._evaluations, self._result = existing_nodes, evaluations, result
+    def __init__(self, known: NodeGroups, existing_nodes: ExistingNodes, result: ScaleUp) -> None:
+        self._existing_nodes, self._result = existing_nodes, result
         self._known, self._state = known, (state := existing_nodes.state)
         self._population, self._sample_devices = existing_nodes.population, SampleDevices(state)
         self._zones = {value for label, value in state.labelled if label == ZONE}
@@ -168,7 +163,7 @@ class _Packing:
             group.withdraw(nodes)
 
     def _evaluate(self) -> None:
-        self._evaluations.run()
+        self._state.evaluations.run()
         self._sample_devices.work()
 
     def _when_ready(self, pod: Pod, ask: Callable[[], T]) -> Steps[T | None]:

@@ -2,19 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Final
-
-from sharing_affinity.allocator import Abort
-from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader
-from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.state.cluster_state import ClusterState
-
-_ANY_TIME: Final = float("inf")
+from sharing_affinity.api import Claim
+from sharing_affinity.engine.handle import Handle
 
 
-def is_remote(state: ClusterState, claim: Claim) -> bool:
+def is_remote(state: Handle, claim: Claim) -> bool:
     """Whether devices match a claim, and none of them belongs to a node. Raises `NotReady`."""
     found = False
     for request in claim.requests:
@@ -25,17 +17,3 @@ def is_remote(state: ClusterState, claim: Claim) -> bool:
                         return False
                     found = True
     return found
-
-
-def has_room(state: ClusterState, pod: Pod, claims: Sequence[Claim], node: Node) -> bool:
-    """Whether one pod could have these claims on a node that does not exist. Raises `NotReady`."""
-    reader = ClaimReader(state)
-    pod_claims = reader.sort(pod, claims)
-    try:
-        return (
-            pod_claims is not None and Attempt(state, reader, pod_claims, _ANY_TIME).search(node) is not None
-        )
-    except Abort:
-        return False
-    finally:
-        state.pool_cache.forget_node(node.name)

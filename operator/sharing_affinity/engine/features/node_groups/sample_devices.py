@@ -11,11 +11,11 @@ from sharing_affinity.allocator import Abort, NodeError, Problem, Search
 from sharing_affinity.api import Claim, KeyMap, Node, Pod, names
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.features.node_groups.samples import Equipment, Sample, renamed
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.candidates.devices import affinity_problem, ordinary_problem
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims, shape_of
-from sharing_affinity.engine.placement.filters.ordinary import for_resources, tentative_holds
+from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.queue.extraction_queue import Awaited
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.extraction import ClaimError, Extracted, SliceError
 from sharing_affinity.locks import DeviceId, Hold, Ledger
@@ -93,17 +93,11 @@ class _Loaded(NamedTuple):
 class SampleDevices:
     """All planned nodes with one equipment use the same device names, each with a ledger of its own."""
 
-    def __init__(self, real: ClusterState) -> None:
-        options = replace(real.options, fence_settle=0.0)
-        self._state = state = ClusterState(options, real.extractions, real.selectors)
+    def __init__(self, real: Handle) -> None:
+        self._state = state = real.without_nodes()
         self._real, self._reader = real, ClaimReader(state)
         self._loaded: dict[Equipment, _Loaded] = {}
         self._fillings: dict[Hashable, _Filling] = {}
-        state.classes.update(real.classes)
-        state.pool_cache.drivers.update(real.pool_cache.drivers)
-        for rule in real.pool_cache.rules.values():
-            if not rule.pool:
-                state.take("DeviceTaintRule", rule, _NOW)
 
     def load(self, sample: Sample) -> None:
         equipment, state = sample.equipment, self._state
@@ -157,7 +151,7 @@ class SampleDevices:
         state, node = self._state, self._loaded[equipment].node
         try:
             problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW)]
-            if others := (*pod_claims.others, *for_resources(self._real, pod_claims.pod, node)):
+            if others := (*pod_claims.others, *self._real.extended_claims(pod_claims.pod, node)):
                 problems.append(ordinary_problem(state, others, node))
         except NodeError:
             return None

@@ -28,7 +28,7 @@ from sharing_affinity.engine.features.node_groups.group_nodes import (
     room_beside,
     usable_devices,
 )
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.withdrawals import unpublished
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import Load
@@ -96,7 +96,7 @@ def blank(labels: Mapping[str, str]) -> Node:
 class Samples:
     """The samples of one group. A group without a name stands for all nodes, and has no keep pods."""
 
-    def __init__(self, state: ClusterState, group: NodeGroup) -> None:
+    def __init__(self, state: Handle, group: NodeGroup) -> None:
         self._state, self.group = state, group
         self._by_type: dict[tuple[Hashable, str], Sample] = {}
         self._by_constraints: dict[Constraints, Sample] = {}
@@ -180,7 +180,7 @@ class Samples:
         allocatable = dict(node.allocatable)
         if self.group.name and "pods" in allocatable:
             allocatable["pods"] -= 1  # the keep pod
-        uid, csi_node = node.meta.uid, state.storage.inventory.csi_nodes.get(node.name)
+        uid, csi_node = node.meta.uid, state.population.storage.csi_nodes.get(node.name)
         new = replace(node, taints=taints, unschedulable=False, allocatable=allocatable)
         return Sample(renamed(new, f"{_NEW} {uid}"), overhead, equipment, uid, csi_node)
 

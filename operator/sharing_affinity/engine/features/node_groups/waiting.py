@@ -9,8 +9,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.engine.placement.claims.pod_claims import likeness
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
 from sharing_affinity.nodes.domains import HOSTNAME
@@ -42,7 +41,7 @@ class Party(NamedTuple):
 
 
 def parties(
-    state: ClusterState, groups: Iterable[NodeGroup], resting: frozenset[str], helps: Helps | None
+    state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str], helps: Helps | None
 ) -> list[Party]:
     """A batch with one of the ``resting`` UIDs is left out: a node would not serve its other pods either."""
     found: list[Party] = []
@@ -61,7 +60,7 @@ def parties(
     return found
 
 
-def _refused_members(state: ClusterState) -> Iterator[Pod]:
+def _refused_members(state: Handle) -> Iterator[Pod]:
     """The members of gangs that the operator cannot place. As in a decision, the others count as fitting."""
     for answer, keys, _ in state.pending.refused():
         if answer.reason not in (Reason.NOT_OURS, Reason.EXTRACTION_PENDING, Reason.WAITING):
@@ -69,7 +68,7 @@ def _refused_members(state: ClusterState) -> Iterator[Pod]:
             yield from (pod for pod in pods if pod.group and pod.key not in state.groups.members(pod).placed)
 
 
-def _batches(state: ClusterState, groups: Iterable[NodeGroup], helps: Helps | None) -> list[Batch]:
+def _batches(state: Handle, groups: Iterable[NodeGroup], helps: Helps | None) -> list[Batch]:
     """Pods with constraints come first within a priority, because the others can fill up their nodes."""
     found = []
     for answer, keys, current in state.pending.refused():
@@ -83,7 +82,7 @@ def _batches(state: ClusterState, groups: Iterable[NodeGroup], helps: Helps | No
     return sorted(found, key=lambda batch: _order(state, batch.pods[0], given))
 
 
-def _order(state: ClusterState, pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
+def _order(state: Handle, pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
     terms = pod.node_affinity.terms if pod.node_affinity is not None else ()
     labels = {*pod.node_selector, *(requirement.key for term in terms for requirement in term.expressions)}
     volumes = state.population.volumes(pod)
@@ -95,38 +94,35 @@ def _is_shortage(answer: Unplaced | NotServed) -> bool:
     return answer.reason is Reason.NO_NODE and (answer.finding is None or answer.finding.cause in _SHORTAGES)
 
 
-def _awaits_repacking(state: ClusterState, helps: Helps | None, keys: Collection[PodKey]) -> bool:
+def _awaits_repacking(state: Handle, helps: Helps | None, keys: Collection[PodKey]) -> bool:
     """Whether repacking serves one of these equal pods, or has not been tried for any."""
     if helps is None or state.pods[next(iter(keys))].group:
         return False
     return {helps.get(key) for key in keys} - {None} != {False}
 
 
-def _by_likeness(state: ClusterState, keys: Collection[PodKey]) -> Collection[list[PodKey]]:
+def _by_likeness(state: Handle, keys: Collection[PodKey]) -> Collection[list[PodKey]]:
     equal: dict[Hashable, list[PodKey]] = {}
     for key in keys:
-        equal.setdefault(likeness(state, key), []).append(key)
+        equal.setdefault(state.likeness(key), []).append(key)
     return equal.values()
 
 
-def _is_on_its_way(state: ClusterState, key: PodKey) -> bool:
+def _is_on_its_way(state: Handle, key: PodKey) -> bool:
     """Whether a pod has a node, or gets one when its victims have ended."""
     pod, plan = state.pods[key], state.reservations.by_waiter.get(key)
     if plan is None or not plan.victims:
         return bool(pod.node_name or pod.nominated_node)
-    claims = (hold for device in plan.devices for hold in state.ledger.occupancy(device).holds)
-    holders = (
-        state.pods[k] for hold in claims for k in state.pods_of_claim.get((hold.namespace, hold.claim), ())
-    )
+    holders = (holder for device in plan.devices for holder in state.pods_on(device))
     return all(holder.meta.deleting for holder in holders if holder.meta.uid in plan.victims)
 
 
-def still_waits(state: ClusterState, pod: Pod) -> bool:
+def still_waits(state: Handle, pod: Pod) -> bool:
     """Pods come and go between the steps of a plan."""
     exists = pod.key in state.pending and state.pods[pod.key].meta.uid == pod.meta.uid
     has_node = pod.key in state.usage.placements() and not state.reservations.awaits_victims(pod)
     return exists and not has_node and not state.is_served(pod)
 
 
-def first_waiting(state: ClusterState, pods: Iterable[Pod]) -> Pod | None:
+def first_waiting(state: Handle, pods: Iterable[Pod]) -> Pod | None:
     return next((pod for pod in pods if still_waits(state, pod)), None)

@@ -30,12 +30,10 @@ from sharing_affinity.engine.features.preemption.outcome import can_follow, devi
 from sharing_affinity.engine.features.preemption.planner import Planner, Scope
 from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, device_names, rank
 from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
-from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.types import Changes, LockPreemption, Notice, PodKey
+from sharing_affinity.engine.types import Changes, LockPreemption, PodKey
 from sharing_affinity.locks import DeviceId
 
 T = TypeVar("T")
@@ -43,8 +41,8 @@ OUTRANKED: Final = "a pod of higher priority has taken the place"
 
 
 class Admission:
-    def __init__(self, plans: Plans, placer: Placer, giving_way: GivingWay) -> None:
-        self._state, self.placer, self.plans, self.giving_way = plans.state, placer, plans, giving_way
+    def __init__(self, plans: Plans, giving_way: GivingWay) -> None:
+        self._state, self.plans, self.giving_way = plans.state, plans, giving_way
         self._queued: dict[PodKey, dict[str, Progress]] = {}
         """The pods to plan for, with the searches that have begun."""
         self._order: list[tuple[int, str, PodKey]] = []
@@ -54,6 +52,8 @@ class Admission:
         self._endings = 0
         """The pods that got no plan, and `Plans.endings` when they were last offered."""
         self._offset = 0
+        self.revision = 0
+        """Grows when repacking begins or stops to help a pod. The plan for new nodes depends on that."""
         self.closings = 0
         """The number of devices that were closed since the last review."""
 
@@ -96,20 +96,20 @@ class Admission:
             not self._state.reservations.awaits_victims(pod)
             and pod.meta.uid not in self.plans.returning
             and now >= self.plans.backoff[pod.meta.uid].until
-            and "PodDisruptionBudget" not in self._state.storage.unseen
+            and "PodDisruptionBudget" not in self._state.population.storage.unseen
         )
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
         """As `Placer.attempt`, once all holders are known. Raises `NotReady`."""
 
         def checked(attempt: Attempt) -> T:
-            if self._state.holders.unextracted or any(map(self._state.is_unsettled, attempt.pod_claims.ours)):
+            if not self._state.knows_locks(attempt.pod_claims.ours):
                 raise NotReady(())
             if self._state.workload_objects.awaits_owners(attempt.pod):
                 raise NotReady(())  # the holders may be its own old pods
             return work(attempt)
 
-        return self.placer.attempt(key, now, checked, soon)
+        return self._state.placer.attempt(key, now, checked, soon)
 
     def step(self, now: float) -> Changes | None:
         """Take a step of planning for the next pod. None: other work has to be done first."""
@@ -129,8 +129,7 @@ class Admission:
         try:
             proposal = self.attempt(key, now, partial(self._plan, searches))
         except (UnfinishedError, NotReady) as reason:
-            evaluates = state.extractions.busy or state.device_index.busy or state.pool_cache.stale
-            if isinstance(reason, NotReady) and not evaluates:
+            if isinstance(reason, NotReady) and not state.is_evaluating():
                 return Changes()  # its claim has a lost write, and the pod is offered again after that
             self._queued[key] = searches
             heapq.heappush(self._order, place)
@@ -172,7 +171,7 @@ class Admission:
         own = self.plans.by_pod.get(pod.key)
         option = planner.to_evict(Allowance.beside_plans(self.plans, own)) if evicts else None
         if option is not None and option.victims:
-            return None if is_served_soon(self.placer, state, pod, now) else option
+            return None if is_served_soon(state, pod, now) else option
         return option or planner.to_close() if closes else None
 
     def _content(self, attempt: Attempt, option: Option) -> StoredPlan:
@@ -192,7 +191,7 @@ class Admission:
         self.closings += sum(device not in self.plans.by_device for device in plan.devices)
         for rival in replaced:
             changes |= self.end(rival, now, OUTRANKED)
-        self._state.pending.put(plan.waiter)  # its answer has changed
+        self._state.activate(plan.waiter.key)  # its answer has changed
         return changes | self.plans.begin(plan)
 
     def end(self, plan: Plan, now: float, why: str, reason: NoticeReason | None = None) -> Changes:
@@ -205,28 +204,27 @@ class Admission:
         first = ", first to the replacement of a moved pod" if plan.owes() else ""
         if reason is not None and not state.is_served(pod):
             message = f"{device_names(plan)} opened again{first}: {why}"
-            state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
-        if pod.key in state.pending:
-            state.pending.put(pod)
+            state.record_event(pod, reason, message)
+        state.activate(pod.key)
         return self.plans.end(plan, now)
 
     def _serving(self, attempt: Attempt, planner: Planner) -> Iterator[Plan]:
         """The plans of other pods that serve this one as well."""
         pod, state = attempt.pod, self._state
-        like = likeness(state, pod.key)
+        like = state.likeness(pod.key)
         for plan in self.plans.by_pod.values():
             if plan.waiter.key == pod.key:
                 continue
             # A new leader may plan before it has checked the stored plans.
-            if like == (plan.like or likeness(state, plan.waiter.key)):
-                if rank(pod) < rank(plan.waiter) and plan.waiter.key in state.pending:
-                    state.pending.put(plan.waiter)  # this pod was tried for both, and may have been kept out
+            if like == (plan.like or state.likeness(plan.waiter.key)):
+                if rank(pod) < rank(plan.waiter):
+                    state.activate(plan.waiter.key)  # this pod was tried for both, and may have been kept out
                 yield plan
             elif plan.locks and plan.locks >= planner.locks and (node := state.nodes.get(plan.content.node)):
                 if rank(plan.waiter) < rank(pod):
                     follows = attempt.fixed(node) is None
                 else:  # it may get the device first, so both have to fit
-                    follows = bool(plan.content.victims) and can_follow(attempt, node, plan)
+                    follows = bool(plan.content.victims) and can_follow(state, attempt, node, plan)
                 if follows:
                     yield plan
 

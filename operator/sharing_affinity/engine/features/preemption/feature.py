@@ -17,11 +17,9 @@ from sharing_affinity.engine.features.preemption.planner import Planner, Scope
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
 from sharing_affinity.engine.features.preemption.victims import NODES
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
-from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, LockPreemption, Review, Unplaced
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import family_of
@@ -33,9 +31,9 @@ class _Recovered(Allowance):
 
 
 class Preemption(Feature):
-    def __init__(self, state: ClusterState, placer: Placer, giving_way: GivingWay) -> None:
+    def __init__(self, state: Handle, giving_way: GivingWay) -> None:
         self._state, self.plans = state, Plans(state)
-        self.admission = Admission(self.plans, placer, giving_way)
+        self.admission = Admission(self.plans, giving_way)
         self._supervisor = Supervisor(self.admission, Execution)
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
@@ -44,7 +42,7 @@ class Preemption(Feature):
     def new_leader(self, now: float) -> None:
         self._state.note(self.plans.take_over(now))
 
-    def likeness(self, pod: Pod) -> Hashable:
+    def cache_key(self, pod: Pod) -> Hashable:
         """Closed devices are open to the replacements of a workload, and a back-off is one pod's own.
 
         Only the refusal of a Job's pod reads the Jobs of the holders, which may be its siblings.
@@ -55,10 +53,10 @@ class Preemption(Feature):
         plan = None if refusal.stall else self.plans.by_pod.get(pod.key)
         return replace(refusal, outlook=outlook(self._state, plan, now)) if plan else refusal
 
-    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+    def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         self.admission.offer(pod)
         retry_at = min(refusal.retry_at or inf, self.admission.next_chance(pod, now))
-        hints = refusal.hints | {plan_ended(likeness(self._state, pod.key))}
+        hints = refusal.hints | {plan_ended(self._state.likeness(pod.key))}
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
@@ -84,7 +82,7 @@ class Preemption(Feature):
 
         return bool(self.admission.attempt(pod.key, now, has_victims))
 
-    def placed(self, pod: Pod, now: float) -> None:
+    def assumed(self, pod: Pod, now: float) -> None:
         self.plans.services.placed(pod, now)
 
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:

@@ -35,14 +35,13 @@ from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
 from sharing_affinity.engine.features.preemption.unbound import Candidates, UnboundSearch
 from sharing_affinity.engine.features.preemption.victims import Option, Progress, UnfinishedError
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.types import Changes, Notice, PodKey, Reason, Release, Unplaced
+from sharing_affinity.engine.types import Changes, PodKey, Reason, Release, Unplaced
 from sharing_affinity.locks import DeviceId
 
 DOUBLINGS: Final = 5
@@ -83,8 +82,8 @@ class Precedence(Reservation):
 
 
 class GivingWay(Feature):
-    def __init__(self, state: ClusterState, placer: Placer) -> None:
-        self._state, self._placer, self._cool_downs = state, placer, CoolDowns(state, placer)
+    def __init__(self, state: Handle) -> None:
+        self._state, self._cool_downs = state, CoolDowns(state)
         self.by_pod: dict[PodKey, Precedence] = {}
         self._queued: dict[PodKey, tuple[Candidates, dict[str, Progress]]] = {}
         """The pods to search for, with the state of a paused search."""
@@ -95,7 +94,7 @@ class GivingWay(Feature):
 
     # --- searching ---
 
-    def likeness(self, pod: Pod) -> Hashable:
+    def cache_key(self, pod: Pod) -> Hashable:
         return pod.key if pod.key in self.by_pod or pod.key in self._cool_downs.kept else None
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
@@ -104,19 +103,15 @@ class GivingWay(Feature):
             return refusal
         return replace(refusal, outlook=_outlook(found.option))
 
-    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+    def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         with suppress(NotReady):  # the pod has its next turn when its cool-down could end
             if self._cool_downs.keep_place(pod, now):
                 if pod.key in self.by_pod:
                     self._end(self.by_pod[pod.key])
                 return refusal
-        if self._has_guards(now) and not (pod.group or pod.node_name):
+        if self._state.revocable.may_exist(now) and not (pod.group or pod.node_name):
             self._offer(pod)
         return refusal
-
-    def _has_guards(self, now: float) -> bool:
-        state = self._state
-        return bool(state.guarded or (state.assumed and state.guards_all(now)))
 
     def _offer(self, pod: Pod) -> None:
         if pod.key not in self._queued and pod.key not in self.by_pod:
@@ -127,17 +122,17 @@ class GivingWay(Feature):
         state, uid = self._state, claim.meta.uid
         if is_only_guard(claim.reserved_for) and claim.record and claim.record.released_from is not None:
             message = f"claim {claim.meta.name} was deallocated before the pod had a node: {_WHY}"
-            for pod in state.waiting_pods(claim):
-                state.notices.append(Notice(NoticeReason.GAVE_WAY, "Pod", *pod.key, message, pod.meta.uid))
-        for device in state.ledger.devices_of(uid) if self._has_guards(now) else ():
+            for pod in (pod for pod in state.live_pods(claim) if not pod.node_name):
+                state.record_event(pod, NoticeReason.GAVE_WAY, message)
+        for device in state.ledger.devices_of(uid) if self._state.revocable.may_exist(now) else ():
             others = [(h.namespace, h.claim) for h in state.ledger.occupancy(device).holds if h.uid != uid]
-            if others and all(c and unbound.is_revocable(state, c) for c in map(state.claims.get, others)):
-                state.pending.happened([hints.unlocked(device[0])])  # as good as clean for a higher priority
+            if others and all(c and c in state.revocable for c in map(state.claims.get, others)):
+                state.note(Changes(frozenset({hints.unlocked(device[0])})))  # for a higher priority
 
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
         self._cool_downs.follow(now)
         self._review(now)
-        while self._order and not self._state.holders.unextracted and more():
+        while self._order and self._state.knows_locks() and more():
             key = (place := heapq.heappop(self._order))[2]
             search = self._queued.pop(key)  # after an error, the pod waits for its next refusal
             if key in self.by_pod:  # its plan has come first
@@ -147,7 +142,7 @@ class GivingWay(Feature):
                 continue
             try:
                 soon = key in self._state.pods and self._cool_downs.is_running_for(self._state.pods[key], now)
-                self._placer.attempt(key, now, partial(self._search, *search), soon)
+                self._state.placer.attempt(key, now, partial(self._search, *search), soon)
             except (NotReady, UnfinishedError) as reason:
                 self._queued[key] = search
                 heapq.heappush(self._order, place)
@@ -160,7 +155,7 @@ class GivingWay(Feature):
         if not paused:
             candidates |= unbound.candidates_for(self._state, pod)
         taken = {claim.meta.uid for one in self.by_pod.values() for claim, _ in one.held}
-        if (option := UnboundSearch(attempt, paused).find(candidates, taken)) is None:
+        if (option := UnboundSearch(self._state, attempt, paused).find(candidates, taken)) is None:
             if any(p.option and {p.option.node, None} & candidates.keys() for p in self.by_pod.values()):
                 self._later[pod.key] = inf
             return
@@ -168,7 +163,7 @@ class GivingWay(Feature):
             self._begin(pod, option, option.released, now)
         else:
             self._later[pod.key] = self._fail(pod.key, now)  # it fits, unless its turn says otherwise
-        self._state.pending.put(pod)  # its answer has changed
+        self._state.activate(pod.key)  # its answer has changed
 
     def delays_plan_for(self, key: PodKey) -> bool:
         """Check whether a pod must not evict yet, because it may soon get devices without that."""
@@ -185,7 +180,8 @@ class GivingWay(Feature):
         """Tell an unschedulable pod on which node unbound pods lose their devices to it, or would."""
         option = found.option if (found := self.by_pod.get(attempt.pod.key)) else None
         if option is None and not attempt.pod.group:
-            option = UnboundSearch(attempt, None).find(unbound.candidates_for(self._state, attempt.pod))
+            candidates = unbound.candidates_for(self._state, attempt.pod)
+            option = UnboundSearch(self._state, attempt, None).find(candidates)
         return _outlook(option) if option and option.released else None
 
     # --- taking ---
@@ -194,7 +190,7 @@ class GivingWay(Feature):
         """Deallocate the claims of unbound victims instead of evicting them. Returns the other victims."""
         state, holders, evicted = self._state, [], []
         for pod in victims:
-            held = [claim for claim in state.claims_of(pod) if state.allocation_of(claim) is not None]
+            held = [claim for claim in state.claims_of(pod) if claim not in state.open_claims(pod)]
             if len(found := unbound.yielding(state, held, waiter)) == len(held):
                 holders += found
             else:
@@ -209,7 +205,7 @@ class GivingWay(Feature):
         self.by_pod[pod.key] = precedence = Precedence(pod, option, held, now + durations.GIVING_WAY_DEADLINE)
         self._later.pop(pod.key, None)
         state.reservations.add(precedence)
-        state.withdrawn += filter(state.assumed.__contains__, (claim.meta.uid for claim, _ in held))
+        state.revocable.cancel_writes(claim for claim, _ in held)
 
     def releases(self, now: float) -> list[Release]:
         """List the claims to deallocate. Each request is repeated until the watch shows its effect."""
@@ -244,11 +240,11 @@ class GivingWay(Feature):
                 self._end(one, retry_at=self._fail(key, now))
             elif not claims and not one.is_free:
                 one.is_free = True
-                state.pending.put(state.pods[key])  # without a back-off
+                state.activate(key)  # without a back-off
         for key in [key for key, due in self._later.items() if due <= now]:
             del self._later[key]
             if key in state.pending and not state.is_served(state.pods[key]):
-                state.pending.put(state.pods[key])
+                state.activate(key)
                 self._offer(state.pods[key])
 
     def _fail(self, key: PodKey, now: float) -> float:
@@ -262,7 +258,7 @@ class GivingWay(Feature):
         if retry_at is not None and precedence.devices:
             self._later[key] = retry_at
 
-    def placed(self, pod: Pod, now: float) -> None:
+    def assumed(self, pod: Pod, now: float) -> None:
         self._cool_downs.release(pod.key)
         if pod.key in self.by_pod:
             self._end(self.by_pod[pod.key])

@@ -11,7 +11,7 @@ from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.marks import without_guard
 from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.locks import DeviceId
 
 
@@ -41,17 +41,14 @@ class Holder(NamedTuple):
         return None if shared or pod.group or pod.priority >= waiter.priority else pod
 
 
-def holders_of(
-    state: ClusterState, devices: Iterable[DeviceId], evicted: Collection[str] = ()
-) -> list[Holder]:
+def holders_of(state: Handle, devices: Iterable[DeviceId], evicted: Collection[str] = ()) -> list[Holder]:
     """Find the holders of devices. ``evicted`` are the UIDs of pods that may be gone already."""
     keys = {(h.namespace, h.claim): None for device in devices for h in state.ledger.occupancy(device).holds}
     return [_holder(state, state.claims[key], evicted) for key in keys if key in state.claims]
 
 
-def _holder(state: ClusterState, claim: Claim, evicted: Collection[str]) -> Holder:
-    users = [state.pods[key] for key in state.pods_of_claim.get(claim.key, ())]
-    users = [pod for pod in users if claim.owner_pod in ("", pod.meta.uid)]
+def _holder(state: Handle, claim: Claim, evicted: Collection[str]) -> Holder:
+    users = [pod for pod in state.users_of(claim.key) if claim.owner_pod in ("", pod.meta.uid)]
     live = tuple(pod for pod in users if not pod.finished and not pod.meta.deleting)
     leaving = tuple(pod for pod in users if pod.finished or pod.meta.deleting)
     uids = {claim.owner_pod, *(pod.meta.uid for pod in users)}
@@ -61,7 +58,7 @@ def _holder(state: ClusterState, claim: Claim, evicted: Collection[str]) -> Hold
     return Holder(claim, live, leaving, known)
 
 
-def live_victims(state: ClusterState, plan: Plan) -> list[Pod]:
+def live_victims(state: Handle, plan: Plan) -> list[Pod]:
     """The victims of a plan that hold its devices, and have not begun to end."""
     victims = plan.victims
     holders = holders_of(state, plan.content.devices) if victims else ()
@@ -70,33 +67,30 @@ def live_victims(state: ClusterState, plan: Plan) -> list[Pod]:
     )
 
 
-def is_doomed(state: ClusterState, pod: Pod) -> bool:
+def is_doomed(state: Handle, pod: Pod) -> bool:
     """Whether a pod ends anyway."""
-    devices = (device for claim in state.claims_of(pod) for device in state.ledger.devices_of(claim.meta.uid))
+    devices = state.devices_of(pod)
     plans = (one for device in devices for one in state.reservations.by_device.get(device, ()) if one.pod)
     return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
 
 
-def has_evicted(state: ClusterState, plan: Plan) -> bool:
+def has_evicted(state: Handle, plan: Plan) -> bool:
     """Whether a plan has cost something."""
     return len(live_victims(state, plan)) < len(plan.content.victims)
 
 
-def claims_of(state: ClusterState, pods: Iterable[Pod]) -> Iterator[str]:
+def claims_of(state: Handle, pods: Iterable[Pod]) -> Iterator[str]:
     """The UIDs of the claims that only these pods use."""
     keys = {pod.key for pod in pods}
-    for namespace, name in keys:
-        for entry in state.pods[namespace, name].claims:
-            claim = state.claims.get((namespace, entry.claim))
-            if claim is not None and keys.issuperset(state.pods_of_claim[claim.key]):
-                yield claim.meta.uid
+    claims = (claim for key in keys for claim in state.claims_of(state.pods[key]))
+    return (c.meta.uid for c in claims if all(user.key in keys for user in state.users_of(c.key)))
 
 
 class Allowance:
     """The evictions that PodDisruptionBudgets allow, beside the ``promised`` ones."""
 
-    def __init__(self, state: ClusterState, promised: Iterable[Pod] = ()) -> None:
-        self._budgets = state.surroundings.budgets
+    def __init__(self, state: Handle, promised: Iterable[Pod] = ()) -> None:
+        self._budgets = state.budgets
         self._promised = self._count(promised)
 
     @classmethod

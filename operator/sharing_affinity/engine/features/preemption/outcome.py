@@ -14,17 +14,13 @@ from typing import NamedTuple
 from sharing_affinity.allocator import Solution
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.engine.evaluations import catch_up
 from sharing_affinity.engine.features.preemption.holders import Holder, claims_of, holders_of, is_doomed
 from sharing_affinity.engine.features.preemption.plans import Plan
-from sharing_affinity.engine.placement.claims.pod_claims import likeness
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.stuck import is_stuck, stuck_users
-from sharing_affinity.engine.state.what_if import WhatIf, any_share
+from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import Reason, Unplaced
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.preemption import Victims
@@ -46,34 +42,35 @@ def devices_of(solution: Solution) -> set[DeviceId]:
 
 
 def without(
-    attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
+    state: Handle, attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
 ) -> Outcome | None:
     """Place a pod on a node as if holders and victims were gone. If the node has no room for it, the attempt
     gets the verdict. What is stuck stays. Raises `Abort`."""
-    state, own, now = attempt.state, attempt.pod.key, attempt.view.now
+    own, now = attempt.pod.key, attempt.view.now
     gone = [holder for holder in holders if all(pod.key != own for pod in holder.pods)]
-    gone = [holder for holder in gone if not stuck_users(state, holder.claim, now)]
-    victims = [pod for pod in victims if not is_stuck(state, pod, now)]
+    gone = [holder for holder in gone if not state.stuck_users(holder.claim, now)]
+    victims = [pod for pod in victims if not state.is_stuck(pod, now)]
     pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
-    with WhatIf(state) as world:
+    with state.what_if() as world:
         for pod in pods.values():
             world.count(pod, "")
         after = attempt.again()
         if (preempted := Victims() if after.fits(node) else after.victims(node)) is None:
             attempt.verdicts |= after.verdicts
             return None
-        if any(is_stuck(state, pod, now) for pod in preempted.pods):
+        if any(state.is_stuck(pod, now) for pod in preempted.pods):
             return None
         shortage = after.verdicts[node.name].reason if preempted.pods else None
         for uid in {*(holder.claim.meta.uid for holder in gone), *claims_of(state, pods.values())}:
             world.hold(uid, ())
-        catch_up(state, list(attempt.reader.signatures(attempt.pod_claims.ours)), own[0])
+        state.catch_up(list(attempt.reader.signatures(attempt.pod_claims.ours)), own[0])
         solution = after.search(node)
     alive = tuple(pod for pod in preempted.pods if not is_doomed(state, pod))
     return solution and Outcome(solution, preempted._replace(pods=alive), shortage)
 
 
 def carried_out(
+    state: Handle,
     attempt: Attempt,
     node: Node,
     devices: Collection[DeviceId],
@@ -83,7 +80,7 @@ def carried_out(
 ) -> Outcome | None:
     """Place a pod on these devices without their holders, or with ``victims`` (UIDs), without those that are
     evicted or end already. Victims that are ``moved`` may have any priority. Raises `Abort`."""
-    gone = holders_of(attempt.state, devices, victims)
+    gone = holders_of(state, devices, victims)
     if victims:
         hit = [holder for holder in gone if any(pod.meta.uid in victims for pod in holder.pods)]
         if not moved and not all(holder.victim_for(attempt.pod) for holder in hit):
@@ -91,27 +88,27 @@ def carried_out(
         gone = hit + [holder for holder in gone if holder.ending]
     confined = attempt.excluding(lambda device: device not in devices)
     confined.verdicts = attempt.verdicts
-    return without(confined, node, gone)
+    return without(state, confined, node, gone)
 
 
-def can_follow(attempt: Attempt, node: Node, plan: Plan) -> bool:
+def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
     """Whether a pod fits beside the waiter of a plan that evicts, at no further cost. Raises `Abort`."""
-    state, victims = attempt.state, plan.content.victims
+    victims = plan.content.victims
     gone = [
         holder
         for holder in holders_of(state, plan.content.devices, victims)
         if holder.ending or any(pod.meta.uid in victims for pod in holder.pods)
     ]
-    with WhatIf(state) as world:
+    with state.what_if() as world:
         world.hold(f"planned/{plan.waiter.meta.uid}", plan.holds)
         beside = attempt.overriding(lambda reservation: reservation is plan)
-        outcome = without(beside.excluding(lambda device: device not in plan.devices), node, gone)
+        outcome = without(state, beside.excluding(lambda device: device not in plan.devices), node, gone)
     return outcome is not None and {pod.key for pod in outcome.preempted.pods} <= {*plan.preempted}
 
 
-def is_served_soon(placer: Placer, state: ClusterState, pod: Pod, now: float) -> bool:
+def is_served_soon(state: Handle, pod: Pod, now: float) -> bool:
     """Whether a device only waits to settle, or was freed since the pod's turn. Raises `NotReady`."""
-    decision = placer.decide(pod.key, state.soon(now), any_share, 0)
+    decision = state.placer.decide(pod.key, state.soon(now), any_share, 0)
     if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
         raise NotReady(())
     return not isinstance(decision, Unplaced)
@@ -120,7 +117,7 @@ def is_served_soon(placer: Placer, state: ClusterState, pod: Pod, now: float) ->
 def note(plan: Plan, attempt: Attempt, outcome: Outcome) -> Plan:
     """Keep in a plan what its waiter will get."""
     results = chain.from_iterable(outcome.solution.results)
-    plan.like = likeness(attempt.state, attempt.pod.key)
+    plan.like = plan.plans.state.likeness(attempt.pod.key)
     plan.locks = frozenset((one.candidate.id[0], one.keys) for one in results if one.share and one.keys)
     plan.holds = tuple(tentative_holds(attempt.pod_claims.ours, outcome.solution))
     plan.preempted, plan.shortage = tuple(pod.key for pod in outcome.preempted.pods), outcome.shortage

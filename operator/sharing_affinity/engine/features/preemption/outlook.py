@@ -8,14 +8,13 @@ from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
 from sharing_affinity.engine.features.preemption.plans import Plan, device_names
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View, expires
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.types import LockPreemption, Preempting
 from sharing_affinity.locks import DeviceId
 
 
-def describe(state: ClusterState, plan: Plan) -> Preempting:
+def describe(state: Handle, plan: Plan) -> Preempting:
     (since, node, devices, uids, *_), waiter = plan.content, plan.waiter
     holders = holders_of(state, devices)
     others = {holder.claim.key for holder in holders} - {(waiter.key[0], one.claim) for one in waiter.claims}
@@ -27,7 +26,7 @@ def describe(state: ClusterState, plan: Plan) -> Preempting:
     )
 
 
-def outlook(state: ClusterState, plan: Plan, now: float) -> Finding:
+def outlook(state: Handle, plan: Plan, now: float) -> Finding:
     """What the waiter of a plan is told."""
     found, devices = describe(state, plan), device_names(plan)
     if plan.problem:
@@ -57,7 +56,7 @@ def outlook(state: ClusterState, plan: Plan, now: float) -> Finding:
 
 
 def stay_held(
-    state: ClusterState, waiter: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
+    state: Handle, waiter: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
 ) -> bool:
     """Check whether one of these devices stays held until somebody stops a pod.
 
@@ -65,13 +64,13 @@ def stay_held(
     """
     for device in devices:
         others = ([pod for pod in one.pods if pod.key != waiter.key] for one in holders_of(state, [device]))
-        stays = [outlast(state, pods) for pods in others]
+        stays = [state.outlast(pods) for pods in others]
         if any(stays) and (all(stays) or (device[0], state.ledger.occupancy(device).keys) not in locks):
             return True
     return False
 
 
-def budget_against(state: ClusterState, victims: Collection[Pod], waiter: Pod) -> str:
+def budget_against(state: Handle, victims: Collection[Pod], waiter: Pod) -> str:
     """The budget that forbids these evictions, as the waiter's owner may know it. Empty: there is none."""
     if (budget := Allowance(state).obstacle(victims)) is None:
         return ""

@@ -26,7 +26,6 @@ from sharing_affinity.engine.features.preemption.victims import Cost, Option, Pr
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.extraction import Extracted
 from sharing_affinity.locks import DeviceId
@@ -56,7 +55,7 @@ class Planner(VictimSearch):
     """Finds the running pods that one preemptor should evict, or wait for, to get their devices."""
 
     def __init__(self, plans: Plans, attempt: Attempt, scope: Scope) -> None:
-        super().__init__(attempt, scope.searches)
+        super().__init__(plans.state, attempt, scope.searches)
         self._plans, self._given, self.scope, self._rests = plans, attempt, scope, scope.rests
         self._is_taken = partial(_is_taken, plans, attempt.pod, False)
         claims = attempt.pod_claims
@@ -81,7 +80,7 @@ class Planner(VictimSearch):
     ) -> Option | None:
         """Reprieve each emptied device that the preemptor does not need, the last one first."""
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
-        play = partial(carried_out, self._attempt, node, victims=uids, moved=moved)
+        play = partial(carried_out, self._state, self._attempt, node, victims=uids, moved=moved)
         if (outcome := play(devices)) is None:
             return None
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
@@ -127,7 +126,7 @@ class Planner(VictimSearch):
             if state.ledger.occupancy(candidate.id).holds and not self._is_taken(candidate.id)
         )
         found = {device: holders_of(state, [device]) for device in held}
-        for device in {device for device, _ in stuck_on(state, found, self._attempt.view.now)}:
+        for device in {device for device, _ in state.stuck_on(found, self._attempt.view.now)}:
             if not self._has_own_keys(device):
                 del found[device]  # it keeps its lock, whoever else leaves
         return found

@@ -34,12 +34,12 @@ from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.services import Services
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import Changes, Notice, PodKey, makes_plans
+from sharing_affinity.engine.types import Changes, PodKey, makes_plans
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.locks import DeviceId, Hold
 
@@ -174,7 +174,7 @@ class Plan(Reservation):
 class Plans:
     """Plans by waiter and by device. Methods return the changes, for refused pods and for views."""
 
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: Handle) -> None:
         self.state, self.services = state, Services()
         self.enabled = makes_plans(state.options)
         """If not, only the conditions of earlier plans are followed, so that they can be removed."""
@@ -312,7 +312,7 @@ class Plans:
         same = plan.waiter.meta.namespace == pod.meta.namespace
         waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
         message = f"evicted to free {device_names(plan)} for {waiter}{plan.note_eviction(pod, now)}"
-        self.state.notices.append(Notice(NoticeReason.EVICTED, "Pod", *pod.key, message, pod.meta.uid))
+        self.state.record_event(pod, NoticeReason.EVICTED, message)
 
 
 def device_names(plan: Plan) -> str:

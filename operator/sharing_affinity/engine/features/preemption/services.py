@@ -37,10 +37,8 @@ class Services:
             if not self._holders[was]:
                 del self._holders[was]
                 self._left[was] = now
-        while (
-            self._left
-            and self._left[oldest := next(iter(self._left))] < now - durations.RUNNING_WORKLOAD_MEMORY
-        ):
+        expired = now - durations.RUNNING_WORKLOAD_MEMORY
+        while self._left and self._left[oldest := next(iter(self._left))] < expired:
             del self._left[oldest]
 
     def placed(self, pod: Pod, now: float) -> None:

@@ -51,12 +51,11 @@ from sharing_affinity.engine.features.preemption.holders import (
 from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of, note
 from sharing_affinity.engine.features.preemption.outlook import budget_against
 from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.engine.types import (
     Changes,
     Ending,
@@ -79,8 +78,6 @@ _UNFIT: Final = "the pod would not get enough devices there"
 
 class Execution:
     """The steps of a plan that closes or evicts, at one moment."""
-
-    check_every = durations.PLAN_RECHECK
 
     def __init__(self, admission: Admission, plan: Plan, now: float) -> None:
         self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
@@ -108,7 +105,9 @@ class Execution:
 
     def play(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
         plan = self._plan
-        return carried_out(attempt, node, devices, plan.victims, moved=bool(plan.content.replicas))
+        return carried_out(
+            self._state, attempt, node, devices, plan.victims, moved=bool(plan.content.replicas)
+        )
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Return what the waiter gets, or why no pod may be evicted now. Raises `NotReady`."""
@@ -208,8 +207,8 @@ class Supervisor:
         # A service that replaces its holders makes no progress.
         if not all(left) or len(holders) < plan.fewest:
             plan.progress_at, plan.fewest = now, min(plan.fewest, len(holders))
-        if (left or before is None) and not plan.served and plan.waiter.key in state.pending:
-            state.pending.put(plan.waiter)  # without a back-off
+        if (left or before is None) and not plan.served:
+            state.activate(plan.waiter.key)  # without a back-off
         joined = [
             pod for h in holders if before is not None and h.claim.meta.uid not in before for pod in h.pods
         ]
@@ -235,8 +234,8 @@ class Supervisor:
         )
         lost = _loss(state, plan, now) if problem != "" else ""
         plan.pause(lost or (_UNFIT if problem is None else problem), now)
-        if told != (plan.problem, plan.preempted) and pod.key in state.pending:
-            state.pending.put(pod)  # its answer has changed
+        if told != (plan.problem, plan.preempted):
+            state.activate(pod.key)  # its answer has changed
         if plan.problem and outranked:
             return Ending.OUTRANKED
         if lost:
@@ -245,7 +244,8 @@ class Supervisor:
         patient = patient and (bool(away) or not execution.is_stranded())
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
-        plan.check_at = now + (durations.PLAN_REQUEST_RETRY if plan.problem else execution.check_every)
+        is_urgent = plan.problem or content.replicas
+        plan.check_at = now + (durations.PLAN_REQUEST_RETRY if is_urgent else durations.PLAN_RECHECK)
         plan.evict_at = plan.check_at if plan.problem else plan.evict_at
         if self._admission.may_escalate(pod, now):
             self._admission.offer(pod)  # a budget may allow evictions now
@@ -325,9 +325,8 @@ class Supervisor:
     def _stores(self, now: float) -> list[StorePlan]:
         urgent: list[StorePlan] = []
         others: list[StorePlan] = []
-        self._sent = {
-            key: sent for key, sent in self._sent.items() if now < sent[2] + durations.PLAN_REQUEST_RETRY
-        }
+        overdue = now - durations.PLAN_REQUEST_RETRY
+        self._sent = {key: sent for key, sent in self._sent.items() if sent[2] > overdue}
         for pod, wanted in self._unstored():
             order = StorePlan(pod.key, pod.meta.resource_version, wanted)
             if self._sent.get(pod.key, ())[:2] == (order.resource_version, wanted):
@@ -345,14 +344,14 @@ def _named(pods: list[Pod]) -> tuple[Victim, ...]:
     return tuple(Victim(*pod.key, pod.meta.uid) for pod in pods)
 
 
-def _loss(state: ClusterState, plan: Plan, now: float) -> str:
+def _loss(state: Handle, plan: Plan, now: float) -> str:
     """Say why a pause would not help a plan that has failed its check."""
     if plan.content.node in state.down_nodes:
         return f"node {plan.content.node} is down"
-    return "a holder does not end" if any(stuck_on(state, plan.devices, now)) else ""
+    return "a holder does not end" if any(state.stuck_on(plan.devices, now)) else ""
 
 
-def _absence(state: ClusterState, plan: Plan, moves: Sequence[Place]) -> str:
+def _absence(state: Handle, plan: Plan, moves: Sequence[Place]) -> str:
     """What a plan misses, as during the restart of a kubelet or a driver."""
     for node in (plan.content.node, *(move.node for move in moves)):
         if node not in state.nodes:

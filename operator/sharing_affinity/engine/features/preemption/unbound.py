@@ -13,12 +13,11 @@ from itertools import chain
 from typing import Final
 
 from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of
 from sharing_affinity.engine.features.preemption.plans import Plan, rank
 from sharing_affinity.engine.features.preemption.victims import NODES, Cost, Option, Progress, VictimSearch
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId
 
@@ -27,17 +26,7 @@ Candidates = dict[str | None, list[tuple[Pod, tuple[str, str]]]]
 """Unbound pods with the key of a claim, by node. None stands for devices that several nodes can use."""
 
 
-def is_revocable(state: ClusterState, claim: Claim) -> bool:
-    """Check that a claim can be deallocated without a race against the bind of its pod.
-
-    That holds while the pod is not in `reservedFor`: kube-scheduler then has to update the claim first.
-    """
-    if (assumption := state.assumed.get(claim.meta.uid)) is not None:
-        return assumption.guarded and not assumption.doubtful
-    return is_only_guard(claim.reserved_for)
-
-
-def yielding(state: ClusterState, claims: Iterable[Claim], waiter: Pod) -> list[Holder]:
+def yielding(state: Handle, claims: Iterable[Claim], waiter: Pod) -> list[Holder]:
     """Select the claims that a preemptor may deallocate: their pods are unbound and of lower priority."""
     table = state.reservations
     moved = {one.owner for one in table.with_places}
@@ -47,24 +36,20 @@ def yielding(state: ClusterState, claims: Iterable[Claim], waiter: Pod) -> list[
         has_cost_others = (isinstance(plan, Plan) and not plan.yields(waiter)) or service_of(pod) in moved
         return bool(pod.priority >= waiter.priority or pod.node_name or pod.group or has_cost_others)
 
-    revocable = (c for c in claims if is_revocable(state, c) and state.ledger.devices_of(c.meta.uid))
+    revocable = (c for c in claims if c in state.revocable and state.ledger.devices_of(c.meta.uid))
     holders = (Holder(claim, tuple(state.live_pods(claim)), (), known=True) for claim in revocable)
     return [holder for holder in holders if holder.pods and not any(map(stays, holder.pods))]
 
 
-def candidates_for(state: ClusterState, preemptor: Pod) -> Candidates:
+def candidates_for(state: Handle, preemptor: Pod) -> Candidates:
     """Group the allocated claims of unbound pods with a lower priority by node, the least important first.
 
     There can be thousands, so this looks at only one pod of each claim.
     """
-    lower, found = [], Candidates()
-    for key in dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values()))):
-        users = state.pods_of_claim.get(key)
-        if users and (pod := state.pods[min(users)]).priority < preemptor.priority:
-            lower.append((rank(pod), key, pod))
-    for _, key, pod in sorted(lower, reverse=True):
-        if (allocation := state.allocation_of(state.claims[key])) is not None:
-            found.setdefault(allocation.node, []).append((pod, key))
+    lower = (one for one in state.revocable.candidates() if one[0].priority < preemptor.priority)
+    found = Candidates()
+    for pod, claim, node in sorted(lower, key=lambda one: rank(one[0]), reverse=True):
+        found.setdefault(node, []).append((pod, claim.key))
     return found
 
 
@@ -124,5 +109,5 @@ class UnboundSearch(VictimSearch):
         return Option(cost, node.name, devices, outcome, pods, released=gone)
 
 
-def _devices(state: ClusterState, holders: Iterable[Holder]) -> set[DeviceId]:
+def _devices(state: Handle, holders: Iterable[Holder]) -> set[DeviceId]:
     return {device for holder in holders for device in state.ledger.devices_of(holder.claim.meta.uid)}

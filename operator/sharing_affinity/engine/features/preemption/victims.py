@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, without
-from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Move
 from sharing_affinity.locks import DeviceId
@@ -86,8 +86,8 @@ class VictimSearch:
     `Abort`, `NotReady` and `UnfinishedError`.
     """
 
-    def __init__(self, attempt: Attempt, paused: dict[str, Progress] | None) -> None:
-        self._attempt, self._state, self._pod = attempt, attempt.state, attempt.pod
+    def __init__(self, state: Handle, attempt: Attempt, paused: dict[str, Progress] | None) -> None:
+        self._attempt, self._state, self._pod = attempt, state, attempt.pod
         self._paused, self._searches = paused, 0
 
     def _cost(
@@ -104,13 +104,13 @@ class VictimSearch:
         return Cost(robs, bound.harm, unbound_victims=ranked(pod for pod in hit if not pod.node_name).harm)
 
     def _try(self, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()) -> Outcome | None:
-        found = without(self._attempt, node, holders, victims)
+        found = without(self._state, self._attempt, node, holders, victims)
         self._searches += FULL if found is not None and found.shortage else 1
         return found
 
     def _matching_nodes(self) -> set[str]:
         """Find the nodes with devices that match the preemptor's requests, whether these are free or not."""
-        choice = choose(self._attempt.state, self._attempt.reader, self._attempt.pod_claims)
+        choice = self._state.choose(self._attempt.pod_claims)
         names = set[str]().union(*choice.matching) & self._state.nodes.keys()
         return names if choice.only is None else names.intersection(choice.only)
 

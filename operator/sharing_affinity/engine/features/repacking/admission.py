@@ -21,7 +21,6 @@ from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.types import Changes, PodKey
 
 REPACKINGS: Final = 8
@@ -37,8 +36,8 @@ class _UnreadError(Exception):
 class RepackAdmission(Admission):
     plans: RepackPlans
 
-    def __init__(self, plans: RepackPlans, placer: Placer, giving_way: GivingWay) -> None:
-        super().__init__(plans, placer, giving_way)
+    def __init__(self, plans: RepackPlans, giving_way: GivingWay) -> None:
+        super().__init__(plans, giving_way)
         self._began: dict[PodKey, float] = {}
         self._reading: dict[PodKey, dict[str, Progress]] = {}
         self._reads = 0
@@ -103,7 +102,7 @@ class RepackAdmission(Admission):
     ) -> tuple[Option | None, bool]:
         """Find the best moves, and whether the pod's room is coming without them."""
         now, began = attempt.now, self._began[attempt.pod.key]
-        repacker = Repacker(self.plans, self.placer, now, began - durations.WORKLOAD_READ_FRESH)
+        repacker = Repacker(self.plans, now, began - durations.WORKLOAD_READ_FRESH)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
         self._offset += 0 if searches else NODES
         scope = self.scope(now, NODES, searches)
@@ -112,7 +111,7 @@ class RepackAdmission(Admission):
         planner = RepackPlanner(self.plans, attempt, scope)
         try:
             option = planner.to_repack(repacker, survey)
-            coming = option is not None and is_room_coming(self.placer, attempt, repacker.workloads, now)
+            coming = option is not None and is_room_coming(self._state, attempt, repacker.workloads, now)
         except UnfinishedError:
             self._await_reads(repacker, now < began + durations.REPACK_READ_LIMIT)
             raise
@@ -146,7 +145,7 @@ class RepackAdmission(Admission):
         raise UnfinishedError
 
     def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
-        repacker, movers = Repacker(self.plans, self.placer, attempt.now), [one.mover for one in option.moves]
+        repacker, movers = Repacker(self.plans, attempt.now), [one.mover for one in option.moves]
         replicas = {one.pod.owner_uid: len(repacker.siblings(one.pod)) for one in movers}
         content = self._content(attempt, option)._replace(
             replicas=tuple(sorted(replicas.items())), together=repacker.together(movers)
@@ -158,5 +157,5 @@ class RepackAdmission(Admission):
     def _planned(self, pod: Pod, serving: list[Plan]) -> None:
         """Note whether repacking helps. The plan for new nodes depends on it."""
         helps = any(isinstance(plan, RepackPlan) for plan in serving)
-        self._state.pending.revision += self.plans.helps.get(pod.key) != helps
+        self.revision += self.plans.helps.get(pod.key) != helps
         self.plans.helps[pod.key] = helps

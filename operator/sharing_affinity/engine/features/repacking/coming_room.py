@@ -8,26 +8,24 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.workloads.reader import Replicas, Workloads
 
 
-def is_room_coming(placer: Placer, attempt: Attempt, workloads: Workloads, now: float) -> bool:
+def is_room_coming(state: Handle, attempt: Attempt, workloads: Workloads, now: float) -> bool:
     """Whether to wait instead of moving pods. Raises `Abort` and `NotReady`."""
-    state, pod = attempt.state, attempt.pod
+    pod = attempt.pod
     if _rolls_on(state, workloads, pod, now):
         return True
-    return is_served_soon(placer, state, pod, now) or any(
-        (outcome := without(attempt, state.nodes[node], *leaving)) is not None and not outcome.preempted.pods
+    return is_served_soon(state, pod, now) or any(
+        (outcome := without(state, attempt, state.nodes[node], *leaving)) and not outcome.preempted.pods
         for node, leaving in _leaving(state, now).items()
         if node in state.nodes and attempt.fixed(state.nodes[node]) is None
     )
 
 
-def _rolls_on(state: ClusterState, workloads: Workloads, pod: Pod, now: float) -> bool:
+def _rolls_on(state: Handle, workloads: Workloads, pod: Pod, now: float) -> bool:
     """Whether the pod's Deployment will remove it, or another old pod, without waiting for it."""
     if (rollout := workloads.rollout(pod)) is None:
         return False
@@ -38,16 +36,16 @@ def _rolls_on(state: ClusterState, workloads: Workloads, pod: Pod, now: float) -
     return not is_held_up and workloads.is_old(pod)
 
 
-def missing(state: ClusterState, replicas: Replicas) -> int:
+def missing(state: Handle, replicas: Replicas) -> int:
     """Count the wanted pods that have no devices."""
     return replicas.wanted - sum(bool(pod.node_name) or state.is_served(pod) for pod in replicas.live)
 
 
-def _leaving(state: ClusterState, now: float) -> dict[str, tuple[list[Holder], list[Pod]]]:
+def _leaving(state: Handle, now: float) -> dict[str, tuple[list[Holder], list[Pod]]]:
     """By node, the claims whose pod has ended, and the pods that are ending and not stuck."""
     found: dict[str, tuple[list[Holder], list[Pod]]] = {}
     for pod in map(state.pods.__getitem__, state.terminating):
-        if pod.meta.deleting and not is_stuck(state, pod, now):
+        if pod.meta.deleting and not state.is_stuck(pod, now):
             found.setdefault(pod.node_name, ([], []))[1].append(pod)
     devices = {device for key in state.idle for device in state.ledger.devices_of(state.claims[key].meta.uid)}
     for holder in holders_of(state, devices):

@@ -9,7 +9,7 @@ from functools import partial
 
 from sharing_affinity.api import Pod
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.evaluations import Evaluations, final_answer
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
@@ -18,9 +18,8 @@ from sharing_affinity.engine.features.preemption.supervisor import Execution, Su
 from sharing_affinity.engine.features.repacking.admission import RepackAdmission
 from sharing_affinity.engine.features.repacking.moving import Moving
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
-from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Review
 
 
@@ -31,9 +30,9 @@ def _execution(admission: Admission, plan: Plan, now: float) -> Execution:
 class Repacking(Preemption):
     plans: RepackPlans
 
-    def __init__(self, state: ClusterState, placer: Placer, giving_way: GivingWay) -> None:
+    def __init__(self, state: Handle, giving_way: GivingWay) -> None:
         self._state, self.plans = state, RepackPlans(state)
-        self.admission = RepackAdmission(self.plans, placer, giving_way)
+        self.admission = RepackAdmission(self.plans, giving_way)
         self._supervisor = Supervisor(self.admission, _execution)
 
     def new_leader(self, now: float) -> None:
@@ -44,20 +43,18 @@ class Repacking(Preemption):
             with suppress(Exception):  # the first review meets the same error, and ends the plan
                 if plan.pod and (node := self._state.nodes.get(plan.content.node)):
                     rehearse = partial(Moving(self.admission, plan, now).rehearse, node=node)
-                    ask = partial(self.admission.placer.attempt, plan.pod, now, rehearse, soon=True)
-                    final_answer(ask, Evaluations(self._state).run)
+                    ask = partial(self._state.placer.attempt, plan.pod, now, rehearse, soon=True)
+                    final_answer(ask, self._state.evaluations.run)
 
-    def likeness(self, pod: Pod) -> Hashable:
+    def cache_key(self, pod: Pod) -> Hashable:
         """The replacement of a moved pod shares no refusal."""
         has_place = self.plans.active and View(self._state.reservations, pod, 0.0).own_places()
-        return pod.key if has_place else super().likeness(pod)
+        return pod.key if has_place else super().cache_key(pod)
 
     def review(self, now: float) -> Review:
         plans = self.plans
         for plan in plans.active:
-            plan.reserve(
-                now - durations.WORKLOAD_READ_FRESH
-            )  # has the workloads read again, which may have been scaled
+            plan.reserve(now - durations.WORKLOAD_READ_FRESH)  # the workloads may have been scaled
         self._state.note(plans.end_returns(now))
         review = replace(super().review(now), moved=plans.moved, repacked=plans.freed)
         plans.moved = plans.freed = 0

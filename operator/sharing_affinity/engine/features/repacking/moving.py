@@ -23,7 +23,7 @@ from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.features.repacking.plans import RepackPlan
 from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.relocation import Mover, mover_of
+from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.types import Ending
@@ -33,12 +33,11 @@ NO_ROOM: Final = "a replacement has no room on other devices"
 
 
 class Moving(Execution):
-    check_every = durations.PLAN_REQUEST_RETRY
     _plan: RepackPlan
 
     def __init__(self, admission: Admission, plan: RepackPlan, now: float) -> None:
         super().__init__(admission, plan, now)
-        self._repacker, self.phase = partial(Repacker, admission.plans, admission.placer), plan.phase(now)
+        self._repacker, self.phase = partial(Repacker, admission.plans), plan.phase(now)
         order = plan.content.victims
         self._victims = sorted(live_victims(self._state, plan), key=lambda pod: order.index(pod.meta.uid))
 
@@ -99,7 +98,7 @@ class Moving(Execution):
         repacker = self._repacker(self._now)
         if stay := repacker.objection(self._victims, self._plan.content.victims):
             problem = f"a holder has to stay, because {stay}"
-        elif is_room_coming(self._admission.placer, attempt, repacker.workloads, self._now):
+        elif is_room_coming(self._state, attempt, repacker.workloads, self._now):
             problem = "the pod gets room without a move"
         else:
             return outcome
@@ -126,9 +125,9 @@ class Moving(Execution):
             if pod.key in state.pending and not state.is_served(pod):
                 claims = state.claims_of(pod)
                 if len(claims) == len({entry.claim or entry.name for entry in pod.claims}):
-                    return mover_of(state, pod)
+                    return state.mover_of(pod)
         known = (move.mover for move in self._plan.open())
-        ending = (mover_of(state, p) for p in replicas.pods if p.meta.deleting and p.meta.uid in victims)
+        ending = (state.mover_of(p) for p in replicas.pods if p.meta.deleting and p.meta.uid in victims)
         running = {pod.meta.uid for pod in replicas.live if pod.node_name or state.is_served(pod)}
         left = (one for one in (*known, *ending) if one.claims and one.pod.meta.uid not in running)
         return next((one for one in left if workload_of(one.pod) == replicas.workload), None)

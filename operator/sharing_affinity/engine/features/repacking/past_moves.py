@@ -18,14 +18,11 @@ class PastMoves:
         """By UID of a replacement, the devices from which its predecessors were moved."""
 
     def note(self, namespace: str, now: float) -> None:
-        self._moved = {
-            name: times
-            for name, times in self._moved.items()
-            if times[-1] > now - durations.REPACK_MOVES_WINDOW
-        }
+        start = now - durations.REPACK_MOVES_WINDOW
+        self._moved = {name: times for name, times in self._moved.items() if times[-1] > start}
         times = self._moved.setdefault(namespace, deque())
         times.append(now)
-        while times[0] <= now - durations.REPACK_MOVES_WINDOW:
+        while times[0] <= start:
             times.popleft()
 
     def count(self, namespace: str, now: float) -> int:

@@ -25,11 +25,11 @@ from sharing_affinity.engine.features.repacking import phases
 from sharing_affinity.engine.features.repacking.coming_room import missing
 from sharing_affinity.engine.features.repacking.past_moves import PastMoves
 from sharing_affinity.engine.features.repacking.phases import Phase
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended, room_left
 from sharing_affinity.engine.relocation import Move
 from sharing_affinity.engine.reservations.table import Place, Reservation
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.reader import Lineage, Replicas
 from sharing_affinity.locks import DeviceId
@@ -137,8 +137,7 @@ class RepackPlan(Plan):
         """Decide again on the pods that may be replacements, and on the waiter."""
         state, pods = self.plans.state, (pod for replicas in self.workloads() for pod in replicas.live)
         for key in (self.waiter.key, *(pod.key for pod in pods if not state.is_served(pod))):
-            if key in state.pending:
-                state.pending.put(state.pods[key])
+            state.activate(key)
 
 
 class MovedWorkload(Reservation):
@@ -184,7 +183,7 @@ class MovedWorkload(Reservation):
 
 
 class RepackPlans(Plans):
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: Handle) -> None:
         super().__init__(state)
         self.past = PastMoves()
         self.active: list[RepackPlan] = []

@@ -34,9 +34,7 @@ from sharing_affinity.engine.features.preemption.outcome import Outcome, devices
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.features.repacking.past_moves import PastMoves
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
-from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.ranking import packing
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
@@ -47,15 +45,9 @@ from sharing_affinity.engine.relocation import (
     Move,
     Mover,
     Relocation,
-    evictable_pods,
-    find_loose_locks,
-    mover_of,
 )
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.never_started import starts_no_pod
-from sharing_affinity.engine.state.stuck import stuck_on, stuck_users
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import static_reason
@@ -74,12 +66,11 @@ def is_movable(pod: Pod) -> bool:
 class Repacker:
     """Workloads have to be read ``since`` a time, by default recently. `workloads` notes the others."""
 
-    def __init__(self, plans: Plans, placer: Placer, now: float, since: float | None = None) -> None:
-        self._state, self._plans, self._placer, self._now = plans.state, plans, placer, now
+    def __init__(self, plans: Plans, now: float, since: float | None = None) -> None:
+        self._state, self._plans, self._now = plans.state, plans, now
         self._past = plans.past if isinstance(plans, RepackPlans) else PastMoves()
-        self.workloads = plans.state.workloads(
-            now - durations.WORKLOAD_READ_FRESH if since is None else since
-        )
+        since = now - durations.WORKLOAD_READ_FRESH if since is None else since
+        self.workloads = plans.state.workloads(since)
 
     # --- who may move: `objection` and `is_allowed` are asked when planning, and before each eviction ---
 
@@ -91,7 +82,7 @@ class Repacker:
         for pod, replacement in zip(pods, replacements, strict=True):
             if isinstance(replacement, Stay):
                 return replacement
-            home, claims = self._state.nodes.get(pod.node_name), mover_of(self._state, pod).claims
+            home, claims = self._state.nodes.get(pod.node_name), self._state.mover_of(pod).claims
             if home is None or static_reason(replacement, home) or any(one.only_joins for one in claims):
                 return Stay.NO_RETURN
             if self._state.lock_limits and self._is_above_limit(replacement, claims):
@@ -141,7 +132,7 @@ class Repacker:
     def survey_steps(self) -> Steps[Survey]:
         """As `survey`, in tiny steps. The state may change between them: `movers` checks a device again."""
         found: Survey = {}
-        for lock in (yield from find_loose_locks(self._state)):
+        for lock in (yield from self._state.loose_locks()):
             for device in lock.emptiable:
                 if self._candidates(lock, device):
                     found[device.id] = lock, device
@@ -156,13 +147,13 @@ class Repacker:
     def mover(self, pod: Pod) -> Mover:
         """Room is kept for a victim also before a new leader has read its workload."""
         replacement = self.workloads.replacement(pod)
-        return mover_of(self._state, replacement if isinstance(replacement, Pod) else pod)
+        return self._state.mover_of(replacement if isinstance(replacement, Pod) else pod)
 
     def _candidates(self, lock: Lock, device: DeviceUse) -> list[Pod]:
-        pods = evictable_pods(self._state, device.id)
+        pods = self._state.evictable_pods(device.id)
         if not all(map(is_movable, pods)) or any(is_doomed(self._state, pod) for pod in pods):
             return []
-        if any(stuck_on(self._state, [device.id], self._now)):
+        if any(self._state.stuck_on([device.id], self._now)):
             return []
         if any(device.id in self._past.origins.get(pod.meta.uid, ()) for pod in pods):
             return []  # it has returned after a move that failed
@@ -201,19 +192,19 @@ class Repacker:
     ) -> tuple[list[Move] | None, Outcome | None]:
         """The moves, and what the waiter then gets. Raises `Abort` and `NotReady`."""
         state = self._state
-        with WhatIf(state) as world:
-            relocation = Relocation(state, self._placer, world, attempt.view.now, attempt.now)
+        with state.what_if() as world:
+            relocation = state.relocation(world, attempt.view.now, attempt.now)
             for holder in (holder for holder in holders_of(state, devices) if holder.ending):
-                if stuck_users(state, holder.claim, self._now):
+                if state.stuck_users(holder.claim, self._now):
                     continue
-                relocation.leave(mover_of(state, pod) for pod in holder.leaving)
+                relocation.leave(state.mover_of(pod) for pod in holder.leaving)
                 world.hold(holder.claim.meta.uid, ())
             world.count(attempt.pod, node.name)
             moves = self.move(relocation, devices, movers, node.name, together)
             if moves is None:
                 return None, None
             world.count(attempt.pod, "")
-            outcome = without(attempt.excluding(lambda device: device not in devices), node, ())
+            outcome = without(state, attempt.excluding(lambda device: device not in devices), node, ())
         return moves, outcome if outcome is not None and not outcome.preempted.pods else None
 
     def move(
@@ -244,7 +235,7 @@ class Repacker:
         state = self._state
         if device in closed or device in self._plans.by_device or not state.ledger.occupancy(device).holds:
             return True
-        return starts_no_pod(state, device, self._now)
+        return state.starts_no_pod(device, self._now)
 
     def _last_other_node(self, pod: Pod, home: Node | None) -> Collection[str | None]:
         where = self._state.usage.placements()
@@ -255,7 +246,7 @@ class Repacker:
         self, mover: Mover, attempt: Attempt, home: Node | None, barred: Collection[str | None]
     ) -> Winner | None:
         state = self._state
-        choice = choose(state, attempt.reader, attempt.pod_claims)._replace(open=())
+        choice = state.choose(attempt.pod_claims)._replace(open=())
         names = (name for name, _ in choice.tiers(pack=True) if name in state.nodes and name not in barred)
         nodes = list(islice(filter(attempt.fits, map(state.nodes.__getitem__, names)), ALL_NODES))
         if home is not None and nodes:

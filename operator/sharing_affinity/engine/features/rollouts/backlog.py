@@ -18,15 +18,15 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Ref
 from sharing_affinity.api.reader import format_time, parse_time
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of
 
 _FRONT: Final = format_time(0.0)
 
 
 class Backlog:
-    def __init__(self, state: ClusterState) -> None:
-        self._state = state
+    def __init__(self, state: Handle) -> None:
+        self._state, self._until = state, -inf
         self.unsorted: dict[Ref, list[Pod]] = {}
         """The pods whose controller has to be read."""
         self._restarting: Container[Ref] = ()
@@ -43,7 +43,8 @@ class Backlog:
                 state.pending.backdate(pod, _FRONT)
             elif not pod.told:
                 self.unsorted.setdefault(workload, []).append(pod)
-        state.pending.held_until = now + durations.TAKEOVER_READ_WAIT
+        self._until = now + durations.TAKEOVER_READ_WAIT
+        state.pause_queue(self._until)
         self.sort(now)
 
     def sort(self, now: float) -> None:
@@ -52,7 +53,7 @@ class Backlog:
         for workload, pods in list(self.unsorted.items()):
             controller, is_awaited = objects.controller(workload, -inf)
             is_awaited = is_awaited or objects.awaits_owners(pods[0])
-            for pod in self.unsorted.pop(workload) if not is_awaited or now >= pending.held_until else ():
+            for pod in self.unsorted.pop(workload) if not is_awaited or now >= self._until else ():
                 # A read may have shown that the pod's ReplicaSet is one revision of a workload.
                 top = service_of(state.pods[pod.key]) if pod.key in pending else None
                 if top and top != workload and (top in self._restarting or objects.has_revisions(top)):
@@ -61,4 +62,4 @@ class Backlog:
                     created = _FRONT if controller.changed else controller.meta.created
                     pending.backdate(state.pods[pod.key], min(created, pod.meta.created))
         if not self.unsorted:
-            pending.held_until = -inf
+            state.pause_queue(-inf)

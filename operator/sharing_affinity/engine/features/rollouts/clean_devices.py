@@ -14,11 +14,8 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.rollouts.course import Rollout
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
-from sharing_affinity.engine.placement.claims.pod_claims import likeness
-from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId
@@ -40,42 +37,40 @@ class Need(NamedTuple):
     """How many such pods fit on a node."""
 
 
-def equal_pending_pods(state: ClusterState, without: Collection[Hashable] = ()) -> list[list[Pod]]:
+def equal_pending_pods(state: Handle, without: Collection[Hashable] = ()) -> list[list[Pod]]:
     """Group the pods that wait for devices in the order of the queue, ``without`` some workloads."""
     equal: dict[Hashable, list[Pod]] = defaultdict(list)
     for pod in map(state.pods.__getitem__, state.pending.in_order()):
         if not pod.node_name and service_of(pod) not in without and state.open_claims(pod):
-            equal[likeness(state, pod.key)].append(pod)
+            equal[state.likeness(pod.key)].append(pod)
     return list(equal.values())
 
 
 def rivals_of(
-    state: ClusterState, placer: Placer, rollouts: Sequence[Rollout], nodes: Sequence[Node], now: float
+    state: Handle, rollouts: Sequence[Rollout], nodes: Sequence[Node], now: float
 ) -> list[list[Pod]]:
     """Group the pending pods of other workloads that fit nowhere, and would take new room like ``nodes``."""
     equal = equal_pending_pods(state, without={rollout.workload for rollout in rollouts})
 
     def fits(pod: Pod) -> bool:
-        with WhatIf(state) as world:
-            return Rehearsal(state, placer, world, pod, now).arrive(patient=True) is not None
+        with state.what_if() as world:
+            return Rehearsal(state, world, pod, now).arrive(patient=True) is not None
 
     def node_for(pod: Pod) -> Node | None:
         unpinned = replace(pod, node_affinity=None) if pod.controller.startswith("DaemonSet/") else pod
         return next((node for node in nodes if selects(unpinned, node)), None)
 
     near = ((pods, node) for pods in equal if (node := node_for(pods[0])))
-    competing = (pods for pods, node in islice(near, _TRIED) if need_on(state, placer, pods[0], node, 1, now))
+    competing = (pods for pods, node in islice(near, _TRIED) if need_on(state, pods[0], node, 1, now))
     return [pods for pods in islice(competing if nodes else equal, RIVALS) if not fits(pods[0])]
 
 
-def need_on(
-    state: ClusterState, placer: Placer, pod: Pod, node: Node, copies: int, now: float
-) -> Need | None:
+def need_on(state: Handle, pod: Pod, node: Node, copies: int, now: float) -> Need | None:
     """Place copies of a pod on the emptied node, as if it did not have to spread."""
     used: set[DeviceId] = set()
     counts, values = list[int](), frozenset[Hashable]()
-    with WhatIf(state) as world:
-        rehearsal = Rehearsal(state, placer, world, replace(pod, spread=()), now)
+    with state.what_if() as world:
+        rehearsal = Rehearsal(state, world, replace(pod, spread=()), now)
         rehearsal.limit(None)
         rehearsal.clean(node, of_pods=True)
         while len(counts) < copies and (move := rehearsal.arrive(node)):
@@ -92,15 +87,9 @@ class CleanDevices:
     """Devices like those of ``node``, for the first of ``rollouts``. Methods raise what `Rehearsal` does."""
 
     def __init__(
-        self,
-        state: ClusterState,
-        placer: Placer,
-        rollouts: Sequence[Rollout],
-        node: Node,
-        now: float,
-        rivals: list[list[Pod]],
+        self, state: Handle, rollouts: Sequence[Rollout], node: Node, now: float, rivals: list[list[Pod]]
     ) -> None:
-        self._state, self._placer, self._node, self._now = state, placer, node, now
+        self._state, self._node, self._now = state, node, now
         self._rivals = rivals
         self._waiter, self._needs = rollouts[0].waiters[0], dict[PodKey, Need | None]()
         self._pods = sum(max(one.missing, len(one.waiters)) for one in rollouts) + sum(map(len, self._rivals))
@@ -125,7 +114,7 @@ class CleanDevices:
         return supply
 
     def _measure(self, pod: Pod) -> Need | None:
-        return need_on(self._state, self._placer, pod, self._node, self._pods, self._now)
+        return need_on(self._state, pod, self._node, self._pods, self._now)
 
 
 @dataclass(slots=True, eq=False)
@@ -171,19 +160,19 @@ class Supply:
 
 
 def higher_limits(
-    state: ClusterState, pod: Pod, devices: int, drivers: Collection[str], now: float
+    state: Handle, pod: Pod, devices: int, drivers: Collection[str], now: float
 ) -> dict[str, int]:
     """The lock limits that have to be raised, so that a pod's namespace may lock so many more devices."""
     view, namespace = View(state.reservations, pod, now), pod.meta.namespace
     short = {driver: devices - view.unreserved_headroom(driver) for driver in sorted(drivers)}
-    return {d: int(more) + (state.lock_limit(d, namespace) or 0) for d, more in short.items() if more > 0}
+    return {d: int(more) + (state.lock_limits[d].of(namespace) or 0) for d, more in short.items() if more > 0}
 
 
-def are_there(state: ClusterState, placer: Placer, pod: Pod, devices: int, now: float) -> bool:
+def are_there(state: Handle, pod: Pod, devices: int, now: float) -> bool:
     """Whether copies of a pod would find so many clean devices, if it had no limit."""
     before = set(state.ledger.devices())
-    with WhatIf(state) as world:
-        rehearsal = Rehearsal(state, placer, world, pod, now)
+    with state.what_if() as world:
+        rehearsal = Rehearsal(state, world, pod, now)
         rehearsal.limit(None)
         rehearsal.closed |= before
         while len(rehearsal.closed) < len(before) + devices:

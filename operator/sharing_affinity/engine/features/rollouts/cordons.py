@@ -10,7 +10,7 @@ from sharing_affinity.api import Claim, Pod, RequestSpec
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.nodes import PodToleration
 from sharing_affinity.api.taints import Toleration
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
 
@@ -19,7 +19,7 @@ class Uncordoned(NamedTuple):
     nodes: set[str]
     devices: set[DeviceId]
 
-    def left(self, state: ClusterState, pod: Pod, node: str, devices: Iterable[DeviceId]) -> Uncordoned:
+    def left(self, state: Handle, pod: Pod, node: str, devices: Iterable[DeviceId]) -> Uncordoned:
         """Find the further cordons that keep a pod off a node, off devices, and off their nodes."""
         names, cordoned = {node}, set[DeviceId]()
         for device in devices:

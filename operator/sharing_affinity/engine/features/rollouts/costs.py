@@ -14,7 +14,7 @@ from itertools import chain
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import lacks_cost
 from sharing_affinity.locks import DeviceId
@@ -24,7 +24,7 @@ _LOWEST: Final = -1_000_000
 
 
 class Costs:
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: Handle) -> None:
         self._state = state
         self._in_use: Counter[int] = Counter()
 
@@ -37,18 +37,10 @@ class Costs:
             self._in_use[cost] += 1
 
     def due(self, owner_uid: str) -> list[tuple[Pod, int]]:
-        """The costs to write for a controller. Without any, it is not asked for again until a pod changes."""
-        state = self._state
-        costs = self._missing(state.workload_objects.owned_by(owner_uid))
-        if not costs:
-            state.workload_objects.lacking_costs.pop(owner_uid, None)
-        return [(state.pods[key], cost) for key, cost in costs.items()]
-
-    def _missing(self, pods: Iterable[Pod]) -> dict[PodKey, int]:
         """The costs for those pods of one ReplicaSet that ask for one, and have none."""
         state = self._state
         groups: dict[DeviceId, list[Pod]] = defaultdict(list)
-        for pod in pods:
+        for pod in state.workload_objects.owned_by(owner_uid):
             if not (pod.meta.deleting or pod.finished) and (device := device_of(state, pod)) is not None:
                 groups[device].append(pod)
         stated = {device: _common_cost(group) for device, group in groups.items()}
@@ -72,19 +64,18 @@ class Costs:
         for device in sorted(groups, key=leaves_late, reverse=True):
             if lacking := [pod.key for pod in groups[device] if lacks_cost(pod)]:
                 found |= dict.fromkeys(lacking, stated[device] or next(unused))
-        return found
+        return [(state.pods[key], cost) for key, cost in found.items()]
 
 
-def device_of(state: ClusterState, pod: Pod) -> DeviceId | None:
+def device_of(state: Handle, pod: Pod) -> DeviceId | None:
     """The device that counts for a pod: the first one with a lock, or else the first one."""
     holds = [held for claim in state.claims_of(pod) for held in state.ledger.holds_of(claim.meta.uid)]
     return min(holds, key=lambda held: not held[1].keys)[0] if holds else None
 
 
-def cost_of(state: ClusterState, device: DeviceId) -> int | None:
+def cost_of(state: Handle, device: DeviceId) -> int | None:
     """The cost that the pods of any workload have got for a device."""
-    claims = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(device).holds)
-    pods = (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim, ()))
+    pods = state.pods_on(device)
     return _common_cost(pod for pod in pods if pod.replica.by_device and device_of(state, pod) == device)
 
 

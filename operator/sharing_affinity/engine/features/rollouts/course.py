@@ -9,9 +9,8 @@ from enum import Enum, auto
 from sharing_affinity.api import Pod
 from sharing_affinity.api.controllers import Controller, Ref, controller_of
 from sharing_affinity.api.reader import parse_time
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.workloads.objects import revision_of
 
 
@@ -69,7 +68,7 @@ class Rollout:
         return f"{self.workload.kind} {self.workload.name}"
 
 
-def waits(state: ClusterState, pod: Pod) -> bool:
+def waits(state: Handle, pod: Pod) -> bool:
     return pod.key in state.pending and not (pod.node_name or state.is_served(pod))
 
 
@@ -81,7 +80,7 @@ def ordinal(pod: Pod) -> int:
 class Courses:
     """Methods raise `NotReady` until the controllers were read ``since``."""
 
-    def __init__(self, state: ClusterState, since: float, now: float) -> None:
+    def __init__(self, state: Handle, since: float, now: float) -> None:
         self._state, self._objects, self._since, self._now = state, state.workload_objects, since, now
 
     def read(self, workloads: Collection[Ref]) -> None:
@@ -155,7 +154,7 @@ class Courses:
     def _of_stateful_set(self, rollout: Rollout, top: Controller, live: Sequence[Pod]) -> Rollout:
         state, limit = self._state, top.max_unavailable(self._state.options.kubernetes_version)
         lost = [
-            pod for pod in (*live, *rollout.ending) if waits(state, pod) or is_stuck(state, pod, self._now)
+            pod for pod in (*live, *rollout.ending) if waits(state, pod) or state.is_stuck(pod, self._now)
         ]
         old, down = sorted(map(ordinal, rollout.old), reverse=True), set(map(ordinal, lost))
         goes_on = top.stateful and top.stateful.deleted_next(state.options.kubernetes_version, old, down)

@@ -14,17 +14,15 @@ from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
 from sharing_affinity.engine.features.rollouts.course import Rollout, targets
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.features.rollouts.wording import Remedy
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.locks import DeviceId
 
 
 class DaemonSetRemedies:
     """Methods raise what `Rehearsal` raises."""
 
-    def __init__(self, state: ClusterState, placer: Placer, rollout: Rollout, now: float) -> None:
-        self._state, self._placer, self._rollout, self._now = state, placer, rollout, now
+    def __init__(self, state: Handle, rollout: Rollout, now: float) -> None:
+        self._state, self._rollout, self._now = state, rollout, now
         self._waiter = rollout.waiters[0]
 
     def find(self) -> Steps[list[Remedy]]:
@@ -33,7 +31,7 @@ class DaemonSetRemedies:
         nodes = {name: state.nodes[name] for name in sorted(rollout.nodes & state.nodes.keys())}
         old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.waiters)
         surges = not waiting.isdisjoint(old)
-        rivals = rivals_of(state, self._placer, [rollout], [*nodes.values()], self._now)
+        rivals = rivals_of(state, [rollout], [*nodes.values()], self._now)
         stopped: dict[str, set[DeviceId]] = {}
         lacking: dict[str, int] = {}
         fit_alone, for_rivals = True, 0
@@ -51,7 +49,7 @@ class DaemonSetRemedies:
             if surges or not fits:
                 leaving = None if surges else old.get(name)
                 stopped[name] = devices = self._devices_on(node, leaving, cleaned=True)
-                supply = CleanDevices(state, self._placer, [rollout], node, self._now, rivals).with_rivals()
+                supply = CleanDevices(state, [rollout], node, self._now, rivals).with_rivals()
                 has_rivals = bool(supply.count)
                 supply.add(self._waiter, 1)
                 more = supply.held_by(rollout.workload.namespace) - len(devices) if state.lock_limits else 0
@@ -75,8 +73,8 @@ class DaemonSetRemedies:
 
     @contextmanager
     def _rehearsal(self, leaving: Pod | None) -> Iterator[Rehearsal]:
-        with WhatIf(self._state) as world:
-            rehearsal = Rehearsal(self._state, self._placer, world, self._waiter, self._now)
+        with self._state.what_if() as world:
+            rehearsal = Rehearsal(self._state, world, self._waiter, self._now)
             rehearsal.leave((*self._rollout.ending, *filter(None, [leaving])))
             yield rehearsal
 

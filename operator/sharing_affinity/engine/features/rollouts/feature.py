@@ -13,16 +13,15 @@ from sharing_affinity.engine.features.rollouts.backlog import Backlog
 from sharing_affinity.engine.features.rollouts.costs import Costs
 from sharing_affinity.engine.features.rollouts.restarts import Restarts
 from sharing_affinity.engine.features.rollouts.stalls import Stalls
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.types import Unplaced
 from sharing_affinity.engine.workloads.objects import service_of
 
 
 class Rollouts(Feature):
-    def __init__(self, state: ClusterState, placer: Placer) -> None:
+    def __init__(self, state: Handle) -> None:
         self._backlog = Backlog(state)
-        self.stalls = Stalls(state, placer)
+        self.stalls = Stalls(state)
         self.restarts = Restarts(state, self.stalls.expired)
         self.costs = Costs(state)
         self._job_owners, self._watching_since = state.workload_objects.job_owners, inf
@@ -44,7 +43,7 @@ class Rollouts(Feature):
             self.restarts.catch_up(now)
             self._backlog.begin(self.restarts.by_workload, now)
 
-    def likeness(self, pod: Pod) -> Hashable:
+    def cache_key(self, pod: Pod) -> Hashable:
         """Set a workload apart if devices are reserved for it, or if its message may name a rollout."""
         if (workload := service_of(pod)) is None:
             return self._job_owners.likeness(pod) if self._job_owners.namespaces else None
@@ -54,7 +53,7 @@ class Rollouts(Feature):
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         return replace(refusal, stall=stall) if (stall := self.stalls.known(pod)) else refusal
 
-    def refused(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+    def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         self.stalls.offer(pod, now)
         return refusal
 

@@ -22,9 +22,7 @@ from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.costs import cost_of, device_of
 from sharing_affinity.engine.features.rollouts.course import Rollout, ordinal
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.removal_order import removal_key
 from sharing_affinity.locks import DeviceId
 
@@ -83,7 +81,7 @@ class Relief:
 class _Stage:
     """The steps of one order. ``queue`` has a part for each pod that waits now, the first one first."""
 
-    state: ClusterState
+    state: Handle
     rehearsal: Rehearsal
     relief: Relief
     parts: Sequence[Part]
@@ -148,15 +146,14 @@ class Play:
 
     def __init__(
         self,
-        state: ClusterState,
-        placer: Placer,
+        state: Handle,
         rollouts: Sequence[Rollout],
         rivals: Sequence[Rollout],
         now: float,
         *,
         by_device: bool,
     ) -> None:
-        self._state, self._placer, self._now, self._by_device = state, placer, now, by_device
+        self._state, self._now, self._by_device = state, now, by_device
         self.rollouts, self._all = rollouts, [*rollouts, *rivals]
         self.closed: Collection[DeviceId] = ()
         """The devices that no new pod gets."""
@@ -167,8 +164,8 @@ class Play:
     @contextmanager
     def rehearsal(self) -> Iterator[Rehearsal]:
         first, *others = (one.waiters[0] for one in self._all)
-        with WhatIf(self._state) as world:
-            rehearsal = Rehearsal(self._state, self._placer, world, first, self._now, others)
+        with self._state.what_if() as world:
+            rehearsal = Rehearsal(self._state, world, first, self._now, others)
             rehearsal.closed.update(self.closed)
             rehearsal.leave(pod for one in self._all for pod in one.ending)
             yield rehearsal
@@ -223,7 +220,7 @@ class Play:
                 seen[one.devices] += 1
                 return one.rank, -seen[one.devices]
 
-            old = (Old(rank(pod), pod, devices_of(self._state, pod)) for pod in rollout.old)
+            old = (Old(rank(pod), pod, self._state.devices_of(pod)) for pod in rollout.old)
             self._orders[rollout.workload] = sorted(old, key=turn)[::-1]
         return list(self._orders[rollout.workload])
 
@@ -239,7 +236,7 @@ class Play:
         }
 
         def rank(pod: Pod) -> tuple[object, ...]:
-            devices = devices_of(state, pod)
+            devices = state.devices_of(pod)
             holders = {hold.uid for device in devices for hold in ledger.occupancy(device).holds}
             helps = pod.node_name in usable and holders <= leaving
             cost, age = pod.replica.cost, rollout.ages.get(pod.controller, "")
@@ -250,9 +247,3 @@ class Play:
             return *removal_key(pod, age, cost or 0), helps, 0, ()
 
         return rank
-
-
-def devices_of(state: ClusterState, pod: Pod) -> tuple[DeviceId, ...]:
-    return tuple(
-        device for claim in state.claims_of(pod) for device in state.ledger.devices_of(claim.meta.uid)
-    )

@@ -18,18 +18,15 @@ from sharing_affinity.api.storage import NO_STORAGE
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned, tolerating_cordons
 from sharing_affinity.engine.features.rollouts.course import Rollout
-from sharing_affinity.engine.placement.candidates.devices import affinity_problem, matching_devices
-from sharing_affinity.engine.placement.candidates.node_order import choose, is_local
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.placement.candidates.node_order import is_local
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.ranking import node_choice
 from sharing_affinity.engine.placement.ranking.contest import Winner
-from sharing_affinity.engine.relocation import Move, Mover, Relocation
+from sharing_affinity.engine.relocation import Move, Mover
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.stuck import is_stuck, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
@@ -46,16 +43,10 @@ class Rehearsal:
     """
 
     def __init__(
-        self,
-        state: ClusterState,
-        placer: Placer,
-        world: WhatIf,
-        waiter: Pod,
-        now: float,
-        others: Sequence[Pod] = (),
+        self, state: Handle, world: WhatIf, waiter: Pod, now: float, others: Sequence[Pod] = ()
     ) -> None:
-        self._state, self._placer, self._world, self._waiter = state, placer, world, waiter
-        self._relocation = Relocation(state, placer, world, now, state.soon(now))
+        self._state, self._world, self._waiter = state, world, waiter
+        self._relocation = state.relocation(world, now, state.soon(now))
         self._waiters, self._now = (waiter, *others), now
         self._claims = {pod.key: state.open_claims(pod) for pod in self._waiters}
         self._left: set[PodKey] = set()
@@ -123,10 +114,10 @@ class Rehearsal:
     def leave(self, pods: Iterable[Pod]) -> None:
         """Take pods away with the claims that end with them. What is stuck stays."""
         for pod in pods:
-            if pod.key in self._left or is_stuck(self._state, pod, self._now):
+            if pod.key in self._left or self._state.is_stuck(pod, self._now):
                 continue
             self._left.add(pod.key)
-            claims = (c for c in self._state.claims_of(pod) if not stuck_users(self._state, c, self._now))
+            claims = (c for c in self._state.claims_of(pod) if not self._state.stuck_users(c, self._now))
             ending = (c for c in claims if all(one.key in self._left for one in self._state.live_pods(c)))
             leave = partial(self._relocation.leave, [Mover(pod, tuple(ending))])
             self._recall(pod.node_name)
@@ -150,7 +141,7 @@ class Rehearsal:
                 hold = state.ledger.holds_of(uid)[0][1]
                 claim = state.claims.get((hold.namespace, hold.claim))
                 is_unused = claim is not None and claim.owner_pod and not state.live_pods(claim)
-                if claim and is_unused and not stuck_users(state, claim, self._now):
+                if claim and is_unused and not state.stuck_users(claim, self._now):
                     self._recall(node.name)
                     self._world.hold(uid, ())
                     self._note(node.name, partial(self._world.hold, uid, ()))
@@ -244,9 +235,7 @@ class Rehearsal:
 
     def _winner(self, attempt: Attempt, only: Node | None) -> Winner | None:
         if only is None:
-            return node_choice.best_fitting(
-                attempt, choose(self._state, self._placer.reader, attempt.pod_claims)
-            )
+            return node_choice.best_fitting(attempt, self._state.choose(attempt.pod_claims))
         solution = attempt.search(only) if attempt.fits(only) else None
         return Winner(only, solution) if solution is not None else None
 
@@ -254,10 +243,10 @@ class Rehearsal:
         """The nodes on which pods may hold what new pods need: all, if these ask for a common pool."""
         state, found = self._state, set[str]()
         for pod in self._waiters:
-            if claims := self._placer.supposed(pod, self._claims[pod.key]):
+            if claims := self._state.placer.supposed(pod, self._claims[pod.key]):
                 if not all(map(is_local, claims.alternatives)):
                     return set(state.nodes)
-                matching = set[str]().union(*choose(state, self._placer.reader, claims).matching)
+                matching = set[str]().union(*state.choose(claims).matching)
                 found.update(node.name for node in self.may_use(matching, pod))
         return found
 
@@ -292,8 +281,7 @@ class Rehearsal:
         state = self._state
         if (attempt := self._attempt(self._next(node))) is None:
             return
-        problem = affinity_problem(state, self._placer.reader, attempt.pod_claims, node, attempt.now)
-        for device in matching_devices(problem):
+        for device in attempt.matching_devices(node):
             self._cleaned.add(device)
             for hold in state.ledger.occupancy(device).holds:
                 self._world.hold(hold.uid, ())

@@ -29,7 +29,7 @@ from sharing_affinity.engine.features.rollouts.clean_devices import (
 )
 from sharing_affinity.engine.features.rollouts.course import Course, Rollout
 from sharing_affinity.engine.features.rollouts.daemon_sets import DaemonSetRemedies
-from sharing_affinity.engine.features.rollouts.play import Play, devices_of
+from sharing_affinity.engine.features.rollouts.play import Play
 from sharing_affinity.engine.features.rollouts.rehearsal import STEP, Rehearsal
 from sharing_affinity.engine.features.rollouts.reliefs import (
     HigherLimits,
@@ -38,10 +38,7 @@ from sharing_affinity.engine.features.rollouts.reliefs import (
     NoCordon,
 )
 from sharing_affinity.engine.features.rollouts.wording import Remedy
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.stuck import is_stuck
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.locks import DeviceId
 
 PLAYED: Final = 8
@@ -59,10 +56,8 @@ class _Found:
 class Remedies:
     """``others`` are stopped too. Methods raise what `Rehearsal` raises."""
 
-    def __init__(
-        self, state: ClusterState, placer: Placer, own: Rollout, others: Sequence[Rollout], now: float
-    ) -> None:
-        self._state, self._placer, self._own, self._now = state, placer, own, now
+    def __init__(self, state: Handle, own: Rollout, others: Sequence[Rollout], now: float) -> None:
+        self._state, self._own, self._now = state, own, now
         self._waiter = own.waiters[0]
         self._held = {one.workload: self._devices_of(one) for one in (own, *others)}
         self.sharers = self._sharers(others)
@@ -85,7 +80,7 @@ class Remedies:
 
     def _advice(self) -> Steps[str]:
         if self._own.kind == "DaemonSet":
-            of_nodes = DaemonSetRemedies(self._state, self._placer, self._own, self._now).find()
+            of_nodes = DaemonSetRemedies(self._state, self._own, self._now).find()
             remedies = yield from coarser(of_nodes, STEP // 4)
             may_end = self._own.course is Course.STANDS and not (yield from self._is_outranked([self._own]))
             return wording.advice(one for one in remedies if may_end or not one.down)
@@ -112,7 +107,7 @@ class Remedies:
         return found
 
     def _play(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
-        play = Play(self._state, self._placer, rollouts, rivals, self._now, by_device=by_device)
+        play = Play(self._state, rollouts, rivals, self._now, by_device=by_device)
         self._plays.append(play)
         if len(rollouts) > 1 and self._values_differ:
             # Each gets its shares back, and the first to return locks the device against the others.
@@ -123,7 +118,7 @@ class Remedies:
     # --- the rollouts ---
 
     def _devices_of(self, rollout: Rollout) -> set[DeviceId]:
-        return {device for pod in rollout.old for device in devices_of(self._state, pod)}
+        return {device for pod in rollout.old for device in self._state.devices_of(pod)}
 
     def _sharers(self, others: Sequence[Rollout]) -> list[Rollout]:
         left = [one for one in others if one.workload.namespace == self._own.workload.namespace]
@@ -138,7 +133,7 @@ class Remedies:
         return rollout.old[0].owner.startswith("Replica") and lacks and len(self._held[rollout.workload]) > 1
 
     def _has_stuck_pod(self, rollout: Rollout) -> bool:
-        return any(is_stuck(self._state, pod, self._now) for pod in (*rollout.old, *rollout.ending))
+        return any(self._state.is_stuck(pod, self._now) for pod in (*rollout.old, *rollout.ending))
 
     @cached_property
     def _values_differ(self) -> bool:
@@ -150,15 +145,13 @@ class Remedies:
 
     @cached_property
     def _pending(self) -> list[list[Pod]]:
-        return rivals_of(
-            self._state, self._placer, (*self._release, *self._rivals), self._models[:3], self._now
-        )
+        return rivals_of(self._state, (*self._release, *self._rivals), self._models[:3], self._now)
 
     @cached_property
     def _models(self) -> list[Node]:
         """The nodes that new pods could use if they were empty, those of the old pods first."""
-        with WhatIf(self._state) as world:
-            rehearsal = Rehearsal(self._state, self._placer, world, self._waiter, self._now)
+        with self._state.what_if() as world:
+            rehearsal = Rehearsal(self._state, world, self._waiter, self._now)
             matching = rehearsal.matching_nodes()
             used = (pod.node_name for pod in self._own.old if pod.node_name in matching)
             return rehearsal.may_use((*used, *sorted(matching)))
@@ -166,15 +159,12 @@ class Remedies:
     @cached_property
     def _clean(self) -> CleanDevices | None:
         rollouts = (*self._release, *self._rivals)
-        like = (
-            CleanDevices(self._state, self._placer, rollouts, n, self._now, self._pending)
-            for n in self._models[:3]
-        )
+        like = (CleanDevices(self._state, rollouts, n, self._now, self._pending) for n in self._models[:3])
         return next((one for one in like if one.own), None)
 
     def _uncordon(self, play: Play, found: _Found) -> Steps[None]:
         # Devices on which a namespace is exempt from its lock limit would count again.
-        if self._own.workload.namespace not in self._state.exemptions:
+        if self._own.workload.namespace not in self._state.reservations.exemptions:
             relief = NoCordon(self._pending)
             if (yield from play.finishes(relief)) and (text := wording.uncordon(relief.uncordoned)):
                 found.remedies.append(Remedy(text))
@@ -196,7 +186,7 @@ class Remedies:
             text += "" if has_room else f" on {-(-relief.pods // need.per_node)} new node(s)"
         locked = relief.locked + int(found.devices) - relief.count
         if limits := higher_limits(state, self._waiter, locked, need.drivers, self._now):
-            enough = not relief.has_rivals or are_there(state, self._placer, self._waiter, locked, self._now)
+            enough = not relief.has_rivals or are_there(state, self._waiter, locked, self._now)
             enough = enough and (yield from play.finishes(HigherLimits(limits)))
             text = wording.raise_limits(limits) if enough else f"{text} and {wording.raise_limits(limits)}"
         found.remedies.append(Remedy(text))
@@ -234,8 +224,8 @@ class Remedies:
         """Check whether a pending pod of higher priority could take the devices of the old pods."""
         lowest = min(one.waiters[0].priority for one in rollouts)
         higher = [pods[0] for pods in equal_pending_pods(self._state) if pods[0].priority > lowest]
-        with WhatIf(self._state) as world:
-            rehearsal = Rehearsal(self._state, self._placer, world, self._waiter, self._now, higher)
+        with self._state.what_if() as world:
+            rehearsal = Rehearsal(self._state, world, self._waiter, self._now, higher)
             # The member of a gang may fit alone, and still wait.
             served = yield from rehearsal.served(pod for pod in higher if not pod.group)
             waiting = [pod for pod in higher if pod not in served]

@@ -33,11 +33,10 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.rollouts.course import waits
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.stuck import is_stuck
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import Revision, revision_of, service_of
@@ -71,10 +70,8 @@ class Progress:
 class KeptDevice(Reservation):
     """The shares that the old pods of one workload have left on one device, by the UID of the claim."""
 
-    def __init__(
-        self, state: ClusterState, pod: Pod, owner: Ref, device: DeviceId, progress: Progress
-    ) -> None:
-        self._state: ClusterState = weakref.proxy(state)
+    def __init__(self, state: Handle, pod: Pod, owner: Ref, device: DeviceId, progress: Progress) -> None:
+        self._state: Handle = weakref.proxy(state)
         self.owner, self.priority, self.devices, self._node = owner, pod.priority, (device,), pod.node_name
         self.progress, self.left_at, self.grown_at = progress, -inf, -inf
         """When a pod last began to end or went, and when a share was last added."""
@@ -162,8 +159,7 @@ class KeptDevice(Reservation):
         return [replace(hold, uid=KEPT, keys=occupancy.keys) for hold in holds]
 
     def _is_unbound_successor(self, hold: Hold, now: float) -> bool:
-        keys = self._state.pods_of_claim.get((hold.namespace, hold.claim), ())
-        pods = (pod for key in keys if not (pod := self._state.pods[key]).node_name)
+        pods = (pod for pod in self._state.users_of((hold.namespace, hold.claim)) if not pod.node_name)
         return any(service_of(pod) == self.owner or self.awaits_job_of(pod, now) for pod in pods)
 
     def counts_for(self, view: View) -> bool:
@@ -175,7 +171,7 @@ class KeptDevice(Reservation):
 class Restarts:
     """``expired`` is called with the workload of each reservation whose time is over."""
 
-    def __init__(self, state: ClusterState, expired: Callable[[Ref], None]) -> None:
+    def __init__(self, state: Handle, expired: Callable[[Ref], None]) -> None:
         self._state, self._table, self._expired = state, state.reservations, expired
         self.by_workload: dict[Ref, dict[DeviceId, KeptDevice]] = {}
         self._progress: dict[Ref, Progress] = {}
@@ -240,8 +236,8 @@ class Restarts:
             for kept in filter(KeptDevice.awaits_holders, _kept_on(self._table, device)):
                 kept.progress.until = max(kept.progress.until, now)
                 self._state.pending.advance(kept.waiting())
-        for key in self._state.pods_of_claim.get(claim.key, ()):
-            self._leave(self._state.pods[key], [claim], now, now, is_release=True)
+        for pod in self._state.users_of(claim.key):
+            self._leave(pod, [claim], now, now, is_release=True)
 
     def _heir_of(self, pod: Pod, claims: Collection[Claim], now: float, is_release: bool) -> Ref | None:
         """Name the controller for which the pod of a Job reserves, or the Job while that is not known."""
@@ -324,7 +320,7 @@ class Restarts:
             # Its waiting pods stop sharing a refusal with equal pods of other workloads.
             for one in pods:
                 if one.key in state.pending and not state.is_served(one):
-                    state.pending.put(one)
+                    state.activate(one.key)
         if (kept := self.by_workload[workload].get(device)) is None:
             kept = KeptDevice(state, pod, workload, device, self._progress[workload])
             self.by_workload[workload][device] = kept
@@ -338,7 +334,7 @@ class Restarts:
     def _hand_on(self, pod: Pod, workload: Ref, now: float) -> None:
         """Give a new pod the share of an old one. If that ends the restart, release the other shares."""
         state, own = self._state, self.by_workload[workload]
-        for device in (d for claim in state.claims_of(pod) for d in state.ledger.devices_of(claim.meta.uid)):
+        for device in state.devices_of(pod):
             if (kept := own.get(device)) is not None:
                 del kept.left[min(kept.left, key=lambda uid: bool(state.ledger.devices_of(uid)))]
                 self._release([] if kept.left else [kept])
@@ -409,7 +405,7 @@ class Restarts:
             self._table.is_limited(d, namespace) for d in state.lock_limits
         ):
             return False
-        return is_stuck(state, pod, now)
+        return state.is_stuck(pod, now)
 
     def _is_lost(self, device: DeviceId, owner: Ref) -> bool:
         is_cut_off = device[2] in self._state.cut_off(device[:2])

@@ -24,8 +24,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.rollouts.course import Courses, waits
 from sharing_affinity.engine.features.rollouts.verdict import Advised, Verdict
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.device_index import NotReady
 from sharing_affinity.engine.workloads.objects import service_of
 
@@ -86,8 +85,8 @@ class _Observed:
 
 
 class Stalls:
-    def __init__(self, state: ClusterState, placer: Placer) -> None:
-        self._state, self._placer, self._objects = state, placer, state.workload_objects
+    def __init__(self, state: Handle) -> None:
+        self._state, self._objects = state, state.workload_objects
         self._observed: dict[Ref, _Observed] = {}
         self._fair_turns = cycle((False, False, False, True))
         """Renewals wait for all other judgements, except in every fourth review."""
@@ -151,7 +150,7 @@ class Stalls:
         """Say which rollout a refused pod waits for, in the present state. Raises `NotReady`."""
         if pod.group or (workload := service_of(pod)) is None or not self.is_concerned(workload):
             return None
-        return at_once(Verdict(self._state, self._placer, workload, -inf, now, Advised()).find())
+        return at_once(Verdict(self._state, workload, -inf, now, Advised()).find())
 
     def review(self, now: float, more: Callable[[], bool], *, only_owed: bool = False) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
@@ -186,7 +185,7 @@ class Stalls:
                         observed.judging = steps
                         break
             for pod in waiters if observed.finding != before else ():
-                self._state.pending.put(pod)
+                self._state.activate(pod.key)
             if observed.rolls and observed.finding != before:
                 self._tell_neighbours(workload, observed)
 
@@ -207,7 +206,7 @@ class Stalls:
         closing = state.reservations.by_waiter
         for key in [key for key in state.pending if key[0] == workload.namespace or key in closing]:
             if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
-                state.pending.put(pod)
+                state.activate(pod.key)
                 if other in self._observed and stopped not in self._observed[other].counted:
                     self._observed[other].doubt()
 
@@ -215,7 +214,7 @@ class Stalls:
         since = max(observed.changed_at, observed.judged_at + durations.ROLLOUT_POLL)
         has_waited = observed.has_waited
         try:
-            verdict = Verdict(self._state, self._placer, workload, since, now, observed.advised)
+            verdict = Verdict(self._state, workload, since, now, observed.advised)
             numbers = verdict.own and verdict.own.numbers
             if numbers != observed.proved[0] or now >= observed.proved[1]:
                 observed.counted, observed.has_waited = verdict.counted, False

@@ -26,10 +26,7 @@ from sharing_affinity.engine.features.rollouts.course import Course, Courses, Ro
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.features.rollouts.remedies import Remedies
 from sharing_affinity.engine.features.rollouts.wording import titles
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.stuck import is_stuck
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of
 
 _STAYING: Final = (Course.PAUSED, Course.ON_DELETE)
@@ -48,10 +45,8 @@ class Advised:
 class Verdict:
     """For one workload, with controllers that were read ``since``. Methods raise `NotReady`."""
 
-    def __init__(
-        self, state: ClusterState, placer: Placer, workload: Ref, since: float, now: float, advised: Advised
-    ) -> None:
-        self._state, self._placer, self._workload, self._now = state, placer, workload, now
+    def __init__(self, state: Handle, workload: Ref, since: float, now: float, advised: Advised) -> None:
+        self._state, self._workload, self._now = state, workload, now
         self._advised = advised
         objects, self._courses = state.workload_objects, Courses(state, since, now)
         self._courses.read_beside(workload)
@@ -104,7 +99,7 @@ class Verdict:
         rollouts = tuple(one.numbers for one in (own, *standing))
         self.counted.update(rollouts)
         if rollouts != advised.rollouts or self._now >= advised.until:
-            remedies = Remedies(self._state, self._placer, own, standing, self._now)
+            remedies = Remedies(self._state, own, standing, self._now)
             advised.finding = _stopped(own, remedies.sharers, (yield from remedies.find()))
             advised.rollouts = rollouts
             advised.until = self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.played
@@ -113,15 +108,14 @@ class Verdict:
     @contextmanager
     def _rehearsal(self, rollouts: Iterable[Rollout]) -> Iterator[Rehearsal]:
         others = [waiter for rollout in rollouts for waiter in rollout.waiters[:1]]
-        with WhatIf(self._state) as world:
-            yield Rehearsal(self._state, self._placer, world, self._waiters[0], self._now, others)
+        with self._state.what_if() as world:
+            yield Rehearsal(self._state, world, self._waiters[0], self._now, others)
 
     # --- what is under way ---
 
     def _gets_help(self, waiters: Sequence[Pod]) -> bool:
         age = self._now - max(parse_time(pod.meta.created) or inf for pod in waiters)
-        is_new = age < durations.NEW_POD_HELP_WAIT
-        return any(feature.is_at_work_for(waiters, is_new, self._now) for feature in self._state.features)
+        return self._state.gets_help(waiters, age < durations.NEW_POD_HELP_WAIT, self._now)
 
     def _others(self) -> Steps[list[Rollout]]:
         """Find the rollouts that may free room for the workload, or for one that could then free some."""
@@ -133,8 +127,8 @@ class Verdict:
         waiting = [self._waiters[0]]
         while left and waiting:
             namespaces = {pod.meta.namespace for pod in waiting}  # for their lock limits
-            with WhatIf(self._state) as world:
-                rehearsal = Rehearsal(self._state, self._placer, world, waiting[0], self._now, waiting[1:])
+            with self._state.what_if() as world:
+                rehearsal = Rehearsal(self._state, world, waiting[0], self._now, waiting[1:])
                 nodes = rehearsal.matching_nodes()
             near = [one for one, used in left.items() if one.namespace in namespaces or used & nodes]
             self._courses.read(near)
@@ -158,8 +152,8 @@ class Verdict:
             return True
         # On other nodes it may go on, when a new pod has become available.
         pods = self._state.workload_objects.pods_of(rollout.workload)
-        lost = sum(waits(self._state, pod) or is_stuck(self._state, pod, self._now) for pod in pods)
-        return rollout.down <= lost and all(is_stuck(self._state, pod, self._now) for pod in rollout.ending)
+        lost = sum(waits(self._state, pod) or self._state.is_stuck(pod, self._now) for pod in pods)
+        return rollout.down <= lost and all(self._state.is_stuck(pod, self._now) for pod in rollout.ending)
 
     def _let_end(self, rehearsal: Rehearsal) -> Steps[bool]:
         """Take the pods away that end anyway. Returns whether the workload then has room."""
@@ -258,7 +252,7 @@ class Verdict:
         values = {(device[0], hold.keys) for uid in uids for device, hold in state.ledger.holds_of(uid)}
         if (node := state.nodes.get(rollout.old[0].node_name)) is None:
             return False
-        need = need_on(state, self._placer, self._waiters[0], node, 1, self._now)
+        need = need_on(state, self._waiters[0], node, 1, self._now)
         return need is not None and need.values <= values
 
     def _fits_alone(self, own: Rollout) -> Steps[bool]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from math import inf
@@ -15,6 +15,7 @@ from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.engine.placement.candidates.devices import (
     affinity_problem,
     has_spare_devices,
+    matching_devices,
     ordinary_problem,
 )
 from sharing_affinity.engine.placement.candidates.headroom import headroom_of
@@ -165,6 +166,10 @@ class Attempt(NodeFit):
         except NodeError as error:
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
             return None
+
+    def matching_devices(self, node: Node) -> Iterable[DeviceId]:
+        """Find the devices of a node that match the pod's requests, whether they are free or not."""
+        return matching_devices(affinity_problem(self.state, self.reader, self.pod_claims, node, self.now))
 
     @cached_property
     def spare(self) -> bool:

@@ -1,0 +1,121 @@
+"""The interface through which features use the core, as plugins use kube-scheduler's `framework.Handle`.
+
+A feature reads the cluster here, and assigns to nothing. It has an effect only by the methods of `Queue`, by
+reservations, and by the requests at the end of `Handle`. So the core can be read without the features.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Protocol
+
+from sharing_affinity.api import Claim, DeviceClass, Node, Pod
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine.evaluations import Evaluations, catch_up
+from sharing_affinity.engine.placement.candidates.headroom import limit_on
+from sharing_affinity.engine.placement.candidates.node_order import choose
+from sharing_affinity.engine.placement.claims.pod_claims import likeness
+from sharing_affinity.engine.placement.filters.ordinary import for_resources
+from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_loose_locks, mover_of
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.lasting import outlast
+from sharing_affinity.engine.state.never_started import starts_no_pod
+from sharing_affinity.engine.state.revocable import RevocableClaims
+from sharing_affinity.engine.state.stuck import is_stuck, stuck_on, stuck_users
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import Notice, NotServed, Options, PodKey, PoolId, Unplaced
+from sharing_affinity.pools import Pool
+
+
+class Queue(Protocol):
+    """The part of the scheduling queue that features may use. `PendingPods` describes the methods."""
+
+    @property
+    def in_line(self) -> int: ...
+    def __iter__(self) -> Iterator[PodKey]: ...
+    def __contains__(self, key: PodKey) -> bool: ...
+    def in_order(self) -> tuple[PodKey, ...]: ...
+    def answer(self, key: PodKey) -> Unplaced | NotServed | None: ...
+    def lacks_answer(self, key: PodKey) -> bool: ...
+    def refused(self) -> Iterator[tuple[Unplaced | NotServed, Collection[PodKey], bool]]: ...
+    def undecided_since(self) -> str | None: ...
+    def advance(self, keys: Iterable[PodKey]) -> None: ...
+    def backdate(self, pod: Pod, created: str) -> None: ...
+
+
+class Handle:
+    """Gives a feature the cached objects, answers about them, dry runs of scheduling, and a few requests."""
+
+    def __init__(self, state: ClusterState, placer: Placer, evaluations: Evaluations) -> None:
+        self._state = state
+
+        self.pods: Mapping[PodKey, Pod] = state.pods
+        self.nodes: Mapping[str, Node] = state.nodes
+        self.claims: Mapping[tuple[str, str], Claim] = state.claims
+        self.classes: Mapping[str, DeviceClass] = state.classes
+        self.pools: Mapping[PoolId, Pool] = state.pools
+        self.pending: Queue = state.pending
+
+        # Pods and workloads
+        self.claims_of, self.open_claims, self.is_served = state.claims_of, state.open_claims, state.is_served
+        self.terminating, self.groups = state.terminating, state.groups
+        self.budgets = state.surroundings.budgets
+        self.workload_objects, self.workloads = state.workload_objects, state.workloads
+        self.likeness, self.outlast = partial(likeness, state), partial(outlast, state)
+
+        # Claims and devices
+        self.users_of, self.live_pods, self.tied_to = state.users_of, state.live_pods, state.tied_to
+        self.ledger, self.pods_on, self.devices_of = state.ledger, state.pods_on, state.devices_of
+        self.allocations, self.idle, self.withdrawals = state.allocations, state.idle, state.withdrawals
+        self.extended_claims = partial(for_resources, state)
+        self.pool_cache, self.device_index = state.pool_cache, state.device_index
+        self.lock_limits, self.limit_on = state.lock_limits, partial(limit_on, state)
+
+        # Nodes, and what is broken
+        self.population, self.usage, self.labelled = state.population, state.usage, state.labelled
+        self.down_nodes, self.cut_off = state.down_nodes, state.cut_off
+        self.is_stuck, self.stuck_users = partial(is_stuck, state), partial(stuck_users, state)
+        self.stuck_on, self.starts_no_pod = partial(stuck_on, state), partial(starts_no_pod, state)
+
+        # Dry runs
+        self.placer, self.choose = placer, partial(choose, state, placer.reader)
+        self.what_if, self.soon, self.without_nodes = partial(WhatIf, state), state.soon, state.without_nodes
+        self.evaluations, self.catch_up = evaluations, partial(catch_up, state)
+        self.relocation, self.mover_of = partial(Relocation, state, placer), partial(mover_of, state)
+        self.evictable_pods = partial(evictable_pods, state)
+        self.loose_locks = partial(find_loose_locks, state)
+
+        # Requests
+        self.reservations, self.revocable = state.reservations, RevocableClaims(state)
+        self.note, self.freed, self.await_classes = state.note, state.freed, state.await_classes
+        self.switch = state.switch
+
+    @property
+    def options(self) -> Options:
+        return self._state.options
+
+    def knows_locks(self, claims: Iterable[Claim] = ()) -> bool:
+        """Check that the settings of all devices in use are known, and no write to ``claims`` is in doubt."""
+        return not (self._state.holders.unextracted or any(map(self._state.is_unsettled, claims)))
+
+    def is_evaluating(self) -> bool:
+        """Check whether CEL expressions or changed ResourceSlices still wait to be processed."""
+        return bool(self._state.extractions.busy or self.device_index.busy or self.pool_cache.stale)
+
+    def gets_help(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        """Check whether any feature is making room for one of these unschedulable pods."""
+        return any(feature.is_at_work_for(pods, is_new, now) for feature in self._state.features)
+
+    def activate(self, key: PodKey) -> None:
+        """Move a pod to the active queue without a back-off, if it is still pending."""
+        if key in self.pending:
+            self._state.pending.put(self.pods[key])
+
+    def pause_queue(self, until: float) -> None:
+        """Schedule no pod before a time."""
+        self._state.pending.held_until = until
+
+    def record_event(self, pod: Pod, reason: NoticeReason, message: str) -> None:
+        self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))

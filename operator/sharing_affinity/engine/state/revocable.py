@@ -1,0 +1,71 @@
+"""Decides which claims of unbound pods can be deallocated safely, and when they may then change their node.
+
+A claim is *revocable* while its pod is not in `reservedFor`. kube-scheduler then has to update the claim
+before it binds the pod, and that conflicts with the deallocation.
+
+kube-scheduler may still have chosen the old node, and its requests may hang for minutes. It would then
+reserve any new allocation, and bind the pod there. So during a *cool-down*, the claim can only return to
+that node. This lasts until kube-scheduler has found the claim's pods unschedulable, because a pod is in one
+scheduling cycle at a time. `--cool-down` has to pass as well, because it may see the deallocation late. After
+`LONGEST` times that, the claim can change its node anyway, but is not revocable there (`needs_guard`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import chain
+from typing import Final
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.marks import is_only_guard
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.queue.node_backoff import Cleared
+from sharing_affinity.engine.state.cluster_state import ClusterState
+
+LONGEST: Final = 10
+
+
+class RevocableClaims:
+    def __init__(self, state: ClusterState) -> None:
+        self._state, self._cleared = state, state.node_backoff.cleared
+
+    def __contains__(self, claim: Claim) -> bool:
+        if (assumption := self._state.assumed.get(claim.meta.uid)) is not None:
+            return assumption.guarded and not assumption.doubtful
+        return is_only_guard(claim.reserved_for)
+
+    def may_exist(self, now: float) -> bool:
+        return bool(self._state.guarded or (self._state.assumed and self._state.guards_all(now)))
+
+    def candidates(self) -> Iterable[tuple[Pod, Claim, str | None]]:
+        """Yield the allocated claims whose pods may be unbound, each with one of its pods and its node."""
+        state = self._state
+        for key in dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values()))):
+            if (users := state.pods_of_claim.get(key)) and (held := state.allocation_of(state.claims[key])):
+                yield state.pods[min(users)], state.claims[key], held.node
+
+    def cancel_writes(self, claims: Iterable[Claim]) -> None:
+        """Do not write the allocations of these claims to the API server, if they are only assumed."""
+        self._state.withdrawn += (claim.meta.uid for claim in claims if claim.meta.uid in self._state.assumed)
+
+    def cool_downs(self, claims: Iterable[Claim]) -> list[Cleared]:
+        """List the recent deallocations that still tie these claims to their previous node."""
+        return [self._cleared[claim.meta.uid] for claim in claims if claim.meta.uid in self._cleared]
+
+    def review(self, now: float) -> None:
+        """Let deallocated claims change their node once no bind can follow, and hold the others back.
+
+        Each extension is short, so that no running pod is evicted just because of this wait.
+        """
+        state, length = self._state, self._state.options.cool_down
+        for uid, cleared in list(self._cleared.items()):
+            if (since := cleared.gave_way_at) is None or (key := state.open_records.get(uid)) is None:
+                continue
+            pods = state.waiting_pods(state.claims[key])
+            were_refused = all(pod.refusal and pod.refusal.no_node and not pod.nominated_node for pod in pods)
+            if were_refused and now >= since + length:
+                del self._cleared[uid]
+                state.pending.happened([hints.claim(*key)])
+            else:
+                self._cleared[uid] = replace(cleared, until=min(now + length, since + LONGEST * length))
