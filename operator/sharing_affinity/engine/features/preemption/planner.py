@@ -274,12 +274,12 @@ class Planner(VictimSearch):
 def _may_replace(pod: Pod, evicts: bool, other: Reservation) -> bool:
     """Check whether a preemptor may take the devices that are reserved for another preemptor.
 
-    It needs a higher priority. If the other one has victims, it has to evict too, and no moved replica may
-    still need the devices as its way back.
+    It needs a higher priority. If the other one has victims, it has to be newer and to evict too, and no
+    moved replica may still need the devices as its way back.
     """
     if not isinstance(other, Plan) or other.pod == pod.key:
         return isinstance(other, Plan)
-    return other.priority < pod.priority and not (other.victims and (not evicts or other.owes()))
+    return other.yields(pod) and not (other.victims and (not evicts or other.owes()))
 
 
 def _is_taken(plans: Plans, pod: Pod, evicts: bool, device: DeviceId) -> bool:
