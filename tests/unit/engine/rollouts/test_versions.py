@@ -11,7 +11,7 @@ from sharing_affinity.engine.features.rollouts.course import Course, Courses
 
 
 def course(world):
-    state = world.engine._state
+    state = world.engine._handle
     return Courses(state, float("-inf"), world.now).of(Ref(world.kind, "default", "web"))
 
 
