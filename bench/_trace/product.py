@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -85,6 +86,11 @@ class Product:
 
     def remove(self, number: int, pod: Pod, place: Place) -> None:
         self._scheduler.remove(number, pod, place)
+        if self._case.keeps_setting:
+            # A simulation binds no pod, and only a pod that was bound leaves its setting on the device.
+            placed = self._simulation.every_pod[NAMESPACE, objects.pod_name(number)]
+            ended = replace(placed, node_name=objects.node_name(place.node), phase="Succeeded")
+            self._simulation.engine.take("Pod", ended, offline.EPOCH)
         self._delete(objects.pod_name(number), pod)
 
     def _decide(self, name: str) -> Place | None:
