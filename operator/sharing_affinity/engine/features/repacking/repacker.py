@@ -40,12 +40,7 @@ from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
 from sharing_affinity.engine.placement.ranking.scores import Scorer
 from sharing_affinity.engine.placement.ranking.thrift import is_affordable
-from sharing_affinity.engine.relocation import (
-    Lock,
-    Move,
-    Mover,
-    Relocation,
-)
+from sharing_affinity.engine.relocation import Lock, Move, Mover, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.workloads.reader import Stay
