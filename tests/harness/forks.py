@@ -18,7 +18,8 @@ from multiprocessing import connection, reduction
 
 from e2e import thrift
 
-_NEW_INTERPRETER = (sys.executable, "-m", "sharing_affinity")
+PRODUCT = "sharing_affinity"
+_NEW_INTERPRETER = (sys.executable, "-m", PRODUCT)
 _CONTEXT = multiprocessing.get_context("forkserver")
 # The server may lack the tests' sys.path, and ignores a module that it cannot import.
 _CONTEXT.set_forkserver_preload(["tests.harness.preloaded", "harness.preloaded"])
@@ -29,9 +30,9 @@ _EXIT_CODES = threading.Lock()
 class Fork:
     """The part of `subprocess.Popen` that tests use. ``stdout`` and ``stderr`` are file descriptors."""
 
-    def __init__(self, argv, stdout, stderr):
+    def __init__(self, argv, stdout, stderr, module=PRODUCT):
         self.args = list(argv)
-        arguments = (self.args, dict(os.environ), _Descriptor(stdout), _Descriptor(stderr))
+        arguments = (module, self.args, dict(os.environ), _Descriptor(stdout), _Descriptor(stderr))
         self._process = _CONTEXT.Process(target=_main, args=arguments, daemon=True)
         with _EXIT_CODES:
             self._process.start()
@@ -60,14 +61,17 @@ class Fork:
         self.send_signal(signal.SIGKILL)
 
 
-def start(argv, wrapper=(), python=None):
-    """Start ``sharing-affinity ARGV``. Its output and errors can be read from the result's ``stdout``."""
-    if wrapper or python or not thrift.wanted():
+def start(argv, wrapper=(), python=None, module=PRODUCT):
+    """Start ``sharing-affinity ARGV``. Its output and errors can be read from the result's ``stdout``.
+
+    Another ``module`` is always forked, because a new interpreter would not find the harness.
+    """
+    if module == PRODUCT and (wrapper or python or not thrift.wanted()):
         program = [*wrapper, python or sys.executable, *_NEW_INTERPRETER[1:], *argv]
         return subprocess.Popen(program, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     reading, writing = os.pipe()
     try:
-        process = Fork(argv, writing, writing)
+        process = Fork(argv, writing, writing, module)
     finally:
         os.close(writing)
     process.stdout = os.fdopen(reading)
@@ -103,11 +107,11 @@ def _inherited(duplicate):
     return duplicate.detach()
 
 
-def _main(argv, environment, stdout, stderr):
+def _main(module, argv, environment, stdout, stderr):
     for number, stream in ((stdout, 1), (stderr, 2)):
         os.dup2(number, stream)
         os.close(number)
     os.environ.clear()
     os.environ.update(environment)
     sys.argv[1:] = argv
-    runpy.run_module("sharing_affinity", run_name="__main__", alter_sys=True)
+    runpy.run_module(module, run_name="__main__", alter_sys=True)

@@ -108,6 +108,7 @@ class Program:
         *flags: str,
         wrapper: Sequence[str] = (),
         python: str | None = None,
+        module: str = forks.PRODUCT,
     ) -> None:
         self._lines: list[str] = []
         self.port = 0
@@ -116,7 +117,7 @@ class Program:
             command, "--kubeconfig", str(kubeconfig), "--namespace", SYSTEM,
             "--http", "127.0.0.1:0", "--log-format", "json", "--log-level", "debug", *flags,
         ]  # fmt: skip
-        self.process = forks.start([*map(str, argv)], wrapper, python)
+        self.process = forks.start([*map(str, argv)], wrapper, python, module)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 

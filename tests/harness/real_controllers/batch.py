@@ -74,9 +74,7 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
             operator = Operator(kubeconfig, (*QUICK, *flags))
         with operator:
             report = partial(_report, outcome, verbose, operator.faults)
-            # Only 8 plans repack at a time, so the lanes begin apart.
-            lanes = {"at_once": min(at_once, len(histories)), "apart": 3}
-            asyncio.run(side_by_side(cluster, operator, histories, player, report, **lanes))
+            asyncio.run(side_by_side(cluster, operator, histories, player, report, at_once=at_once))
         outcome.faults += operator.faults
     return outcome
 

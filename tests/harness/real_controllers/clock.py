@@ -5,10 +5,10 @@ import time
 from itertools import count
 
 from harness.operator import MERGE
+from harness.real_controllers.pace import BEAT
 from harness.week.feed import insist
 
 _MAPS = "/api/v1/namespaces/default/configmaps"
-_BEAT = 0.25
 
 
 class Clock:
@@ -27,7 +27,7 @@ class Clock:
             self.times.append(time.monotonic())
             async with self._beaten:
                 self._beaten.notify_all()
-            await asyncio.sleep(_BEAT)
+            await asyncio.sleep(BEAT)
 
     async def version(self):
         body = {"data": {"number": str(next(self._numbers))}}

@@ -1,10 +1,16 @@
-"""Kubelets whose pods take time to start and to end. Some pods never become ready, and some hang."""
+"""Kubelets whose pods take time to start and to end. Some pods never become ready, and some hang.
+
+Slow starts and ends count beats, because they have to outlast durations of the operator. The usual ones count
+seconds, as grace periods do, and so they go on while no operator runs.
+"""
 
 import asyncio
 import time
+from contextlib import suppress
 
 from e2e.api import STRATEGIC_PATCH
 from harness.real_controllers.manifests import ENDS, EXITS, STARTS, WARMS
+from harness.real_controllers.pace import beats_in
 from harness.real_controllers.record import has_finished, image_of, name_of, namespace_of, owner_of, uid_of
 from harness.real_controllers.steps import BROKEN
 from harness.week.feed import insist
@@ -12,8 +18,9 @@ from harness.week.kubelets import Kubelets
 
 
 class SlowKubelets(Kubelets):
-    def __init__(self, client):
+    def __init__(self, client, clock):
         super().__init__(client)
+        self._clock = clock
         self._failing, self._slow, self._hanging, self._warm_at = set(), {}, {}, {}
 
     def slow_down(self, pod, seconds):
@@ -54,11 +61,11 @@ class SlowKubelets(Kubelets):
         while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
             await asyncio.sleep(1)
         await self._there(node)
-        if seconds := _seconds(pod, WARMS):
-            warm_at = self._warm_at.setdefault((node, owner_of(pod)), time.monotonic() + seconds)
-            await asyncio.sleep(warm_at - seconds / 2 - time.monotonic())
+        if beats := beats_in(_seconds(pod, WARMS)):
+            warm_at = self._warm_at.setdefault((node, owner_of(pod)), len(self._clock.beats) + beats)
+            await self._clock.wait(warm_at - beats // 2 - len(self._clock.beats))
             await self._report(pod, "Running", ready=False)
-            await asyncio.sleep(warm_at - time.monotonic())
+            await self._clock.wait(warm_at - len(self._clock.beats))
         await self._report(pod, "Running", ready=not self._fails(pod))
 
     def _fails(self, pod):
@@ -66,7 +73,12 @@ class SlowKubelets(Kubelets):
 
     async def _end(self, pod, node):
         if not has_finished(pod):
-            await asyncio.sleep(self._slow.get(uid_of(pod)) or _seconds(pod, ENDS))
+            if seconds := self._slow.get(uid_of(pod)):
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(pod["spec"]["terminationGracePeriodSeconds"]):
+                        await self._clock.wait(beats_in(seconds))
+            else:
+                await asyncio.sleep(_seconds(pod, ENDS))
             if hanging := self._hanging.get(uid_of(pod)):
                 await hanging.wait()
             await self._there(node)

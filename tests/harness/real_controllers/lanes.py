@@ -6,6 +6,7 @@ from functools import partial
 from harness.background import in_background
 from harness.real_controllers.clock import Clock
 from harness.real_controllers.kubelets import SlowKubelets
+from harness.real_controllers.pace import BEAT
 from harness.real_controllers.player import NEIGHBOUR
 from harness.real_controllers.record import PLACEHOLDER, Record
 from harness.real_controllers.steps import namespace_of
@@ -17,11 +18,12 @@ from sharing_affinity.runtime.kube.login import Login
 _WATCHED = {"Pod": "/api/v1/pods", "ResourceClaim": "/apis/resource.k8s.io/v1/resourceclaims"}
 
 
-async def side_by_side(cluster, operator, histories, make_player, report, *, at_once, apart):
-    """Play each history, and call ``report`` with it and its record. Lanes begin ``apart`` beats apart."""
+async def side_by_side(cluster, operator, histories, make_player, report, *, at_once):
+    """Play each history, and call ``report`` with it and its record."""
     histories = iter(histories)
     async with Client(Login(str(cluster.kubeconfig))) as client:
-        clock, kubelets, records = Clock(client, operator), SlowKubelets(client), {}
+        clock = Clock(client, operator)
+        kubelets, records = SlowKubelets(client, clock), {}
 
         def see(kind, changes):
             for body, there in changes:
@@ -33,10 +35,10 @@ async def side_by_side(cluster, operator, histories, make_player, report, *, at_
                 if kind == "Pod":
                     kubelets.see(body, there)
 
-        async def lane(number):
-            await clock.wait(1 + apart * number)
+        async def lane():
+            await clock.wait(1)
             for history in histories:
-                record = Record(clock.beats, clock.times, clock.operator_starts)
+                record = Record(clock.beats, clock.times, clock.operator_starts, BEAT)
                 records[namespace_of(history.seed)] = record
                 player = make_player(history, record, cluster, client, clock, kubelets, operator)
                 await player.play()
@@ -51,5 +53,6 @@ async def side_by_side(cluster, operator, histories, make_player, report, *, at_
             in_background(*watches, clock.run(), kubelets.raise_errors()),
             asyncio.TaskGroup() as lanes,
         ):
-            for number in range(at_once):
-                lanes.create_task(lane(number))
+            for _ in range(at_once):
+                lanes.create_task(lane())
+        print(f"{len(clock.beats)} beats in {clock.times[-1] - clock.times[0]:.0f} seconds")

@@ -1,7 +1,8 @@
 """Keeps one operator running for all histories, as its Deployment would, and collects its faults."""
 
 import asyncio
-from contextlib import asynccontextmanager
+import re
+from contextlib import asynccontextmanager, closing, suppress
 
 from harness.operator import Process, eventually
 from harness.real_controllers.judge import complaints_about_log
@@ -43,9 +44,12 @@ class Operator:
             await asyncio.to_thread(self._start)
 
     async def answer(self):
-        """Wait for an answer of the operator. Start it again if it has exited."""
+        """Wait until the operator grants a beat. Start it again if it has exited."""
         async with self._lock:
-            await asyncio.to_thread(self._process.get, "/healthz")
+            with suppress(ConnectionError):
+                reader, writer = await asyncio.open_connection("127.0.0.1", self._beat_port)
+                with closing(writer):
+                    await reader.read()
             exited = self._has_exited()
         if exited:
             async with self.stopped():
@@ -55,11 +59,12 @@ class Operator:
         return self._process.process.poll() is not None
 
     def _spawn(self):
-        return Process(self._kubeconfig, *self._flags)
+        return Process(self._kubeconfig, *self._flags, module="harness.real_controllers.launcher")
 
     def _start(self):
         self._process = self._spawn()
         eventually("the operator to allocate", lambda: self._process.said('"event": "allocating"'))
+        self._beat_port = int(re.search(r'"beats": (\d+)', self._process.log)[1])
 
     def _end(self, kill):
         self._end_process(self._process, kill)

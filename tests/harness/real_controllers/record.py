@@ -1,7 +1,8 @@
 """The objects that the API server has reported for one history, and the history's inputs.
 
 One etcd stores all kinds, so resourceVersions order everything. Durations are counted in beats. A beat takes
-a quarter of a second, an answer of the operator, and a write. So beats slow down with the machine.
+a quarter of a second, an answer of the operator, and a write. So beats slow down with the machine, and
+the operator's durations with them (`launcher`).
 """
 
 from bisect import bisect_left, insort
@@ -47,14 +48,14 @@ class Record:
 
     ``times`` has the second of each beat, and ``operator_starts`` the resourceVersions before and after each
     start of a new operator. ``trials`` has the changes that `rollouts.judge` looks at, and ``budgets`` the
-    workloads that have had a PodDisruptionBudget.
+    workloads that have had a PodDisruptionBudget. A beat stands for ``beat`` seconds of the operator.
     """
 
-    def __init__(self, beats, times=(), operator_starts=()):
+    def __init__(self, beats, times=(), operator_starts=(), beat=1):
         self.beats, self.inputs, self.drained, self.trials = beats, [], set(), []
         self.times, self.operator_starts, self.features, self.slots = times, operator_starts, Features(), 0
         self._lives = defaultdict(lambda: defaultdict(list))
-        self.budgets, self._claims = set(), {}
+        self.budgets, self._claims, self._beat = set(), {}, beat
 
     def see(self, kind, body, there=True):
         change = Change(int(body["metadata"]["resourceVersion"]), body, there)
@@ -123,13 +124,17 @@ class Record:
         index = bisect_left(self.times, self.times[max(before, 0)] + seconds)
         return max(version, self.beats[index - 1]) if index < len(self.times) else inf
 
-    def overdue(self, pod, seconds=0):
-        """Return a resourceVersion from at most some seconds after a pod's grace period, or infinity."""
+    def scaled_after(self, version, seconds):
+        """Return the resourceVersion at which a scaled duration of the operator ends, or infinity."""
+        return self.shifted(version, int(seconds / self._beat))
+
+    def overdue(self, pod):
+        """Return a resourceVersion from no later than the end of a pod's grace period, or infinity."""
         deleted = self.first(pod, lambda one: "deletionTimestamp" in one["metadata"])
         if deleted == inf:
             return inf
         # The API server rounds the end of the grace period down to a second.
-        return self.seconds_after(deleted, max(pod["spec"]["terminationGracePeriodSeconds"] + seconds - 1, 0))
+        return self.seconds_after(deleted, max(pod["spec"]["terminationGracePeriodSeconds"] - 1, 0))
 
 
 def uid_of(body):

@@ -148,7 +148,7 @@ def test_the_controllers_of_a_version_do_what_simulate_says(column, version):
         Operator(kubeconfig, SHIPPED) as operator,
     ):
         asyncio.run(
-            side_by_side(cluster, operator, histories, Forecaster, report, at_once=len(CASES), apart=0)
+            side_by_side(cluster, operator, histories, Forecaster, report, at_once=len(CASES))
         )
 
     assert {name: trial for name, trial in trials.items() if trial[0] != trial[1]} == {}

@@ -17,42 +17,29 @@ from harness.real_controllers.sick.judge import RECOVERIES
 from harness.real_controllers.sick.steps import CONTEST, LOSS, STUCK, scene_of
 from harness.real_controllers.steps import SICK, WITH_BOUNDS, WITH_LABELS, seeds_in
 
-from tools.run_tests import TEST_TIMEOUT
-
 pytestmark = pytest.mark.integration
 
-BATCHES = 3
-"""The short tests play at most this many. Each may take as long as another test."""
 
-
-@pytest.mark.timeout(BATCHES * TEST_TIMEOUT)
 def test_some_histories():
     if chosen := os.environ.get("HISTORY_SEEDS"):
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        # Timing decides what a batch covers. If that is too little, play another. A fault fails at once.
-        served, bounds = 0, set()
-        plain, bounded = with_all_flags(0), with_all_flags(WITH_BOUNDS)
-        for _ in range(BATCHES):
-            outcome = judged([*islice(bounded, 6), *islice(plain, 17)], at_once=23)
-            served, bounds = served + outcome.served, bounds | outcome.bounds.keys()
-            if served >= 2 and len(bounds) == 2:
-                return
-        pytest.fail(f"the histories exercise too little: {served} waiters served, bounds met: {bounds}")
+        # Seeds 24, 39 and 46 start a pod that only a move can serve. Seed 1004 starts pods with a value that
+        # is never accepted, and 1014 gets a lock limit of 0. These pods stay until the history ends.
+        outcome = judged(
+            [*islice(with_all_flags(WITH_BOUNDS), 6), *islice(with_all_flags(0), 17)], at_once=23
+        )
+        assert outcome.served >= 2
+        assert len(outcome.bounds) == 2
 
 
-@pytest.mark.timeout(BATCHES * TEST_TIMEOUT)
 def test_sick_histories():
+    # Seeds 2020, 2022 and 2030 hold kube-scheduler back until the important pods have their devices.
+    # In seed 2066, the node stays lost until its pods are replaced.
     contests, losses, stuck = map(with_scene, (CONTEST, LOSS, STUCK))
-    recoveries = set()
-    for _ in range(BATCHES):
-        recoveries |= judged(
-            [next(stuck), *islice(losses, 2), *islice(contests, 3)], at_once=6
-        ).recoveries.keys()
-        if recoveries == set(RECOVERIES):
-            return
-    pytest.fail(f"the histories exercise too little: {recoveries}")
+    outcome = judged([next(stuck), *islice(losses, 2), *islice(contests, 3)], at_once=6)
+    assert outcome.recoveries.keys() == set(RECOVERIES)
 
 
 @pytest.mark.long

@@ -21,32 +21,30 @@ SHORT_REST = 48
 """Beats without a change after which a rollout has stopped. A condition can be 10 seconds behind."""
 LONG_REST = 170
 """These also outlast the time for which a device is kept: the grace period and 30 seconds."""
-APART = 15
-"""Beats between the starts of rollouts. Together, their verdicts and Events would queue past the deadline."""
 
 
 def test_some_rollouts():
     if chosen := os.environ.get("ROLLOUT_SEEDS"):
         examples = {one.seed: one for one in (*EXAMPLES, *LONG_EXAMPLES)}
         drawn = [examples.get(seed) or draw(int(seed)) for seed in seeds_in(chosen)]
-        judged(drawn, at_once=20, rest=LONG_REST, apart=APART, verbose=True)
+        judged(drawn, at_once=20, rest=LONG_REST, verbose=True)
     else:
-        judged(EXAMPLES, at_once=len(EXAMPLES), rest=SHORT_REST, apart=APART // 2)
+        judged(EXAMPLES, at_once=len(EXAMPLES), rest=SHORT_REST)
 
 
 @pytest.mark.long
 def test_100_rollouts():
-    assert len(judged(map(draw, range(100)), at_once=20, rest=LONG_REST, apart=APART).in_vain) <= 10
+    assert len(judged(map(draw, range(100)), at_once=20, rest=LONG_REST).in_vain) <= 10
 
 
 @pytest.mark.long
 def test_20_rollouts_at_the_lock_limit():
-    judged(map(draw, range(WITH_BOUNDS, WITH_BOUNDS + 20)), at_once=20, rest=LONG_REST, apart=APART)
+    judged(map(draw, range(WITH_BOUNDS, WITH_BOUNDS + 20)), at_once=20, rest=LONG_REST)
 
 
 @pytest.mark.long
 def test_150_releases():
-    judged(map(draw, range(RELEASES, RELEASES + 150)), at_once=20, rest=LONG_REST, apart=APART)
+    judged(map(draw, range(RELEASES, RELEASES + 150)), at_once=20, rest=LONG_REST)
 
 
 @pytest.mark.long

@@ -23,8 +23,8 @@ def play(cluster, kubeconfig, seeds, at_once):
     """Print each history that fails. Returns the `Outcome`."""
     outcome = Outcome()
     with Operator(kubeconfig, SHIPPED) as operator:
-        report, lanes = partial(_report, outcome), {"at_once": at_once, "apart": 0}
-        asyncio.run(side_by_side(cluster, operator, map(draw, seeds), DrainPlayer, report, **lanes))
+        report = partial(_report, outcome)
+        asyncio.run(side_by_side(cluster, operator, map(draw, seeds), DrainPlayer, report, at_once=at_once))
     outcome.faults += operator.faults
     return outcome
 

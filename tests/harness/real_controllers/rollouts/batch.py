@@ -15,7 +15,7 @@ _CLOSING = ("--close-after=3", "--reopen-after=30")
 """Flags with which devices close and open within a history."""
 
 
-def play(cluster, kubeconfig, situations, at_once, rest, apart=0, verbose=False):
+def play(cluster, kubeconfig, situations, at_once, rest, verbose=False):
     """Print each situation that fails, or with ``verbose`` each one. Returns the `Figures`.
 
     An operator has one mode of preemption, so the situations of each mode take turns.
@@ -26,9 +26,8 @@ def play(cluster, kubeconfig, situations, at_once, rest, apart=0, verbose=False)
         by_mode[situation.features.preemption].append(situation)
     for mode, group in by_mode.items():
         flags = () if mode == "off" else (f"--lock-preemption={mode}", *_CLOSING)
-        lanes = {"at_once": min(at_once, len(group)), "apart": apart}
         with Operator(kubeconfig, (*SHIPPED, *flags)) as operator:
-            asyncio.run(side_by_side(cluster, operator, group, player, report, **lanes))
+            asyncio.run(side_by_side(cluster, operator, group, player, report, at_once=at_once))
         figures.faults += operator.faults
     return figures
 

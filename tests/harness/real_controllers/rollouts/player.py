@@ -16,6 +16,7 @@ from harness import apps
 from harness.background import in_background
 from harness.operator import command
 from harness.real_controllers import manifests, progress
+from harness.real_controllers.pace import beats_in
 from harness.real_controllers.player import PATIENCE, SKIPPED, Player
 from harness.real_controllers.record import app_of, devices_of, name_of, runs
 from harness.real_controllers.rollouts import judge, trials
@@ -88,7 +89,7 @@ class RolloutPlayer(Player):
 
     async def _end_job_pods(self):
         while True:
-            await asyncio.sleep(self._history.job_seconds)
+            await self._clock.wait(beats_in(self._history.job_seconds))
             if pod := next(filter(runs, self._pods(BATCH)), None):
                 await self._kubelets.finish(pod)
 

@@ -33,9 +33,9 @@ from harness.real_controllers.together import judge as together
 
 RECOVERIES = GAVE_WAY, REPLACED = "an allocation gave way", "a namespace at its limit left a node"
 STUCK_AFTER = 20
-"""Seconds after its grace period from which a holder counts as stuck, with the histories' flags."""
+"""Scaled seconds after its grace period from which a holder counts as stuck, with the histories' flags."""
 PLAN_CHECK = 10
-"""Seconds between two checks of a running plan."""
+"""Scaled seconds between two checks of a running plan."""
 
 
 def breaches(record: Record) -> list[tuple[str, Breach]]:
@@ -160,7 +160,7 @@ def no_plan_waits_for_a_stuck_holder(record: Record) -> Iterator[Breach]:
         if stuck > moment.version:
             return set()
         began = record.first(pod, lambda earlier: condition(earlier, PLAN) == condition(pod, PLAN))
-        if began < stuck and moment.version < record.seconds_after(stuck, PLAN_CHECK):
+        if began < stuck and moment.version < record.scaled_after(stuck, PLAN_CHECK):
             return set()
         nodes = moment.nodes_for(pod, lambda holder: is_victim(holder, pod)) - {plan["node"]}
         return nodes if moment.has_headroom(pod) else set()
@@ -187,7 +187,7 @@ def stuck_since(record: Record, pod: Json, version: float, after: float = STUCK_
     lost = [lost_since(one) for one in record.before("Node", version) if name_of(one) == node_of(pod)]
     changes = (one for one in record.changes("Node") if name_of(one.body) == node_of(pod) and any(lost))
     losses = [one.version for one in changes if lost_since(one.body) in lost]
-    return min([record.overdue(pod, after), *losses])
+    return min([record.scaled_after(record.overdue(pod), after), *losses])
 
 
 def _is_being_bound(pod: Json) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 from e2e.api import STRATEGIC_PATCH
 from harness.real_controllers.excuses import RACE
 from harness.real_controllers.manifests import SIZE
+from harness.real_controllers.pace import beats_in
 from harness.real_controllers.player import LINGER, NEIGHBOUR, SKIPPED
 from harness.real_controllers.record import (
     UNREACHABLE,
@@ -185,7 +186,8 @@ class SickPlayer(TogetherPlayer):
             ending = (one.pod for one in now.holders if ends(one.pod))
             return all(stuck_since(self._record, pod, inf, STUCK_AFTER + 2) < inf for pod in ending)
 
-        return await self._until(are_stuck, STUCK_AFTER + _LEAVING)
+        await self._clock.wait(beats_in(STUCK_AFTER), lambda: are_stuck(Moment(self._record, inf)))
+        return await self._until(are_stuck, _LEAVING)
 
     async def until_quiet(self) -> str:
         """Wait until all holders run, and no pod waits beside a free place."""

@@ -14,7 +14,8 @@ from harness.real_controllers.steps import HALF, SMALL, WHOLE, WITH_BOUNDS, App,
 
 SLOW_END = 38
 """Seconds that the slowest pod takes to end. That is longer than a reservation lasts without progress."""
-_GRACE = 45
+_GRACE, _SLOW_GRACE = 45, 180
+"""The slow end counts beats, so its grace period leaves room for a slow machine."""
 _RESTARTS = {"roll_image": 4, "roll_setting": 4, "upgrade": 1, "delete_pods": 2}
 
 
@@ -82,8 +83,8 @@ class _Drawing:
                 ("StatefulSet", {"podManagementPolicy": "Parallel"}),
             )
         )
-        ends = pick((0.5, 0.5, 2))
-        return App(kind, subnet, replicas, priority, SMALL, False, False, 0.2, ends, spec, grace=_GRACE)
+        ends, grace = pick((0.5, 0.5, 2)), _SLOW_GRACE if self.is_slow else _GRACE
+        return App(kind, subnet, replicas, priority, SMALL, False, False, 0.2, ends, spec, grace=grace)
 
     def rivals(self) -> list[Step]:
         """Return the steps that start waiting pods. `rival` is of the other team, and `colleague` is not."""
