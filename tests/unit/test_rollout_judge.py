@@ -6,8 +6,18 @@ import pytest
 from harness.real_controllers.features import Features
 from harness.real_controllers.moves import PLAN
 from harness.real_controllers.rollouts import judge, releases, trials
-from harness.real_controllers.rollouts.remedies import remedies_in
-from harness.real_controllers.rollouts.situations import IMAGE, LOW, SETTING, USUAL, Situation, draw, rolling
+from harness.real_controllers.rollouts.remedies import OUTRANKED, remedies_in
+from harness.real_controllers.rollouts.situations import (
+    HIGH,
+    IMAGE,
+    LOW,
+    RECREATE,
+    SETTING,
+    USUAL,
+    Situation,
+    draw,
+    rolling,
+)
 from harness.real_controllers.steps import BY_DEVICE, Step
 from harness.real_controllers.stories import Story
 
@@ -139,6 +149,57 @@ def test_a_remedy_has_to_finish_the_rollout(rollout):
     assert rollout.broken() == {"the_remedy_works"}
     rollout.finish()
     assert not rollout.broken()
+
+
+@pytest.mark.parametrize("priority", [USUAL, HIGH])
+@pytest.mark.parametrize("advice", [ADVICE, f"{HEADING}; add 1 clean device(s)"])
+def test_the_advice_to_keep_the_old_pods(advice, priority):
+    rollout = Rollout(lambda story: story.create("waiter-1", "d", priority=priority))
+    rollout.tell(f"{advice}{OUTRANKED}. {ORDINARY}")
+    is_right = priority == HIGH and advice != ADVICE
+    assert rollout.broken() == (set() if is_right else {"old_pods_are_kept_only_beside_a_higher_priority"})
+
+
+def test_a_remedy_that_leaves_no_replica(rollout):
+    rollout.create("waiter-1", "d", priority=HIGH)
+    rollout.tell()
+    rollout.carry_out("use the strategy Recreate (up to 2 replica(s) down)")
+    rollout.workload("web", 2, template="new", strategy=RECREATE)
+    rollout.remove("web-1")
+    rollout.remove("web-2")
+    rollout.run("waiter-1", "n1")
+    ((promise, breach),) = judge.breaches(rollout.record, rollout.trial)
+    assert promise == "the_remedy_works"
+    assert breach.text.endswith("has 0 available replica(s)")
+
+
+@pytest.mark.parametrize("priority", [USUAL, HIGH])
+def test_only_a_higher_priority_takes_the_device_after_a_job(priority):
+    def before(story):
+        story.create("batch-1", "a")
+        story.run("batch-1", "n1")
+        story.create("waiter-1", "d", priority=priority)
+
+    rollout = Rollout(before)
+    rollout.workload("web", 2, template="new", strategy=RECREATE)
+    for name in ("web-1", "web-2", "batch-1"):
+        rollout.remove(name)
+    rollout.run("waiter-1", "n1")
+    assert ("a_restart_outlasts_a_job" in rollout.broken()) == (priority == USUAL)
+
+
+def test_a_pod_that_is_said_to_have_never_started(rollout):
+    rollout.tell()
+    rollout.trial.explanations.insert(0, ("web", "1 pod(s) that hold n1/eth1 never\n  started"))
+    assert rollout.broken() == {"no_pod_is_said_to_have_never_started"}
+
+
+@pytest.mark.parametrize(("locks", "broken"), [(1, set()), (2, {"the_example_ends_as_written"})])
+def test_an_example_counts_the_new_locks(locks, broken):
+    rollout = Rollout(new_locks=locks)
+    rollout.trial.explanations = []
+    rollout.finish()
+    assert rollout.broken() == broken
 
 
 def test_a_remedy_has_to_finish_each_rollout_that_it_names(rollout):

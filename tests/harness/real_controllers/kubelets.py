@@ -9,18 +9,29 @@ import time
 from contextlib import suppress
 
 from e2e.api import STRATEGIC_PATCH
-from harness.real_controllers.manifests import ENDS, EXITS, STARTS, WARMS
+from harness.real_controllers.manifests import ENDS, EXITS, INITS, STARTS, WARMS
 from harness.real_controllers.pace import beats_in
-from harness.real_controllers.record import has_finished, image_of, name_of, namespace_of, owner_of, uid_of
+from harness.real_controllers.record import (
+    has_finished,
+    image_of,
+    name_of,
+    namespace_of,
+    node_of,
+    owner_of,
+    uid_of,
+)
 from harness.real_controllers.steps import BROKEN
 from harness.week.feed import insist
 from harness.week.kubelets import Kubelets
+
+_LONG_AGO = 3600
+"""Seconds by which the start of an init container is dated back. That is far more than `--grace`."""
 
 
 class SlowKubelets(Kubelets):
     def __init__(self, client, clock):
         super().__init__(client)
-        self._clock = clock
+        self._clock, self._initialized_at = clock, {}
         self._failing, self._slow, self._hanging, self._warm_at = set(), {}, {}, {}
 
     def slow_down(self, pod, seconds):
@@ -50,17 +61,43 @@ class SlowKubelets(Kubelets):
 
     async def exit(self, pod, code, ago):
         """Report that the container of a pod has failed some seconds ago."""
-        finished = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - ago))
-        state = {"terminated": {"exitCode": code, "finishedAt": finished}}
-        status = {"phase": "Failed", "containerStatuses": [{"name": "main", "state": state}]}
+        state = {"terminated": {"exitCode": code, "finishedAt": _stamp(ago)}}
+        await self._patch(pod, {"phase": "Failed", "containerStatuses": [{"name": "main", "state": state}]})
+
+    async def _patch(self, pod, status):
         path = f"/api/v1/namespaces/{namespace_of(pod)}/pods/{name_of(pod)}/status"
         await insist(self._client, "PATCH", path, {"status": status}, content_type=STRATEGIC_PATCH)
+
+    async def _initialize(self, pod, beats):
+        """Run the init container, while the phase stays Pending. Later pods find its download on the node."""
+        began, key = _stamp(_LONG_AGO), (node_of(pod), owner_of(pod))
+        done_at = self._initialized_at.setdefault(key, len(self._clock.beats) + beats)
+        conditions = {"PodScheduled": "True", "PodReadyToStartContainers": "True", "Initialized": "False"}
+        running = {
+            "startTime": began,
+            "conditions": [
+                {"type": kind, "status": value, "lastTransitionTime": began}
+                for kind, value in conditions.items()
+            ],
+            "initContainerStatuses": [{"name": "init", "state": {"running": {"startedAt": began}}}],
+        }
+        await self._patch(pod, running)
+        await self._clock.wait(done_at - len(self._clock.beats))
+        done = {
+            "conditions": [{"type": "Initialized", "status": "True", "lastTransitionTime": _stamp(0)}],
+            "initContainerStatuses": [
+                {"name": "init", "state": {"terminated": {"exitCode": 0, "finishedAt": _stamp(0)}}}
+            ],
+        }
+        await self._patch(pod, done)
 
     async def _run(self, pod, node):
         await asyncio.sleep(_seconds(pod, STARTS))
         while not await self._prepared(pod, node):  # noqa: ASYNC110 - the server's state
             await asyncio.sleep(1)
         await self._there(node)
+        if beats := beats_in(_seconds(pod, INITS)):
+            await self._initialize(pod, beats)
         if beats := beats_in(_seconds(pod, WARMS)):
             warm_at = self._warm_at.setdefault((node, owner_of(pod)), len(self._clock.beats) + beats)
             await self._clock.wait(warm_at - beats // 2 - len(self._clock.beats))
@@ -87,6 +124,10 @@ class SlowKubelets(Kubelets):
             else:
                 await self.finish(pod)
         await super()._end(pod, node)
+
+
+def _stamp(ago):
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - ago))
 
 
 def _seconds(pod, annotation):

@@ -9,6 +9,8 @@ EXITS = "example.com/exits"
 """The exit code of a pod that is deleted, and the seconds by which its end is dated back."""
 WARMS = "example.com/warms"
 """Further seconds that a workload takes to start on a node: it pulls its image, and then fills a cache."""
+INITS = "example.com/inits"
+"""Seconds for which the init container of a pod still runs, after a start that is dated back."""
 GPU = "gpu"
 SIZE = {"Deployment": "replicas", "StatefulSet": "replicas", "Job": "parallelism"}
 """The field that scales each kind."""

@@ -215,6 +215,10 @@ def runs(pod):
     return pod["status"]["phase"] == "Running"
 
 
+def initializes(pod):
+    return any("running" in one["state"] for one in pod["status"].get("initContainerStatuses", ()))
+
+
 def ends(pod):
     return "deletionTimestamp" in pod["metadata"] or has_finished(pod)
 

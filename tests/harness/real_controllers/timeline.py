@@ -10,6 +10,7 @@ from harness.real_controllers.record import (
     condition,
     devices_of,
     ends,
+    initializes,
     label_in,
     name_of,
     node_of,
@@ -83,6 +84,8 @@ def _state(record, pod):
         return f"ending {condition(pod, 'DisruptionTarget').get('reason', '')}".strip()
     if runs(pod):
         return "ready" if condition(pod, "Ready") else "running, not ready"
+    if initializes(pod):
+        return "runs its init container"
     if node_of(pod):
         return f"bound to {node_of(pod)}"
     if nominated := pod["status"].get("nominatedNodeName"):

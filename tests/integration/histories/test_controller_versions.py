@@ -147,9 +147,7 @@ def test_the_controllers_of_a_version_do_what_simulate_says(column, version):
         cluster_with_priorities("daemonset", kubernetes=version) as (cluster, kubeconfig),
         Operator(kubeconfig, SHIPPED) as operator,
     ):
-        asyncio.run(
-            side_by_side(cluster, operator, histories, Forecaster, report, at_once=len(CASES))
-        )
+        asyncio.run(side_by_side(cluster, operator, histories, Forecaster, report, at_once=len(CASES)))
 
     assert {name: trial for name, trial in trials.items() if trial[0] != trial[1]} == {}
     replaced = {name: len(gone) for name, (_, (_, gone)) in trials.items()}

@@ -2,7 +2,8 @@
 
 `ROLLOUT_SEEDS=7,20-29,agents` plays these seeds and examples in the short test, and prints all their
 timelines (pytest -s). From seed 1000 on, the namespace is at its lock limit. From seed 2000 on, one apply
-changes up to three workloads, beside Jobs, closed devices, slow starts and cordons.
+changes up to three workloads, beside Jobs, closed devices, slow starts, slow init containers, cordons, and
+waiting pods of higher priority.
 """
 
 import os

@@ -44,7 +44,8 @@ def _report(figures, verbose, situation, record):
         print(
             f"=== seed {situation.seed}: devices of {situation.slots} slots,",
             f"preemption {situation.features.preemption},",
-            f"new subnets {situation.release}, slow starts {situation.slow}",
+            f"new subnets {situation.release}, slow starts {situation.slow},",
+            f"init containers {situation.inits}",
         )
         print(*faults, *(f"simulate: {trial.forecast or 'no warning'}" for trial in record.trials), sep="\n")
         print("beat version", *timeline(record), f"=== end of seed {situation.seed}", sep="\n")

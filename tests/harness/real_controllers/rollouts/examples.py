@@ -1,12 +1,17 @@
 """Fixed situations. Together they need each remedy for each kind of workload."""
 
 from harness.real_controllers.features import Features
+from harness.real_controllers.rollouts.remedies import OUTRANKED
 from harness.real_controllers.rollouts.situations import (
     API,
     BATCH,
     DB,
+    HIGH,
     IMAGE,
+    LONG_JOB,
     NEW,
+    OLD,
+    RECREATE,
     SETTING,
     SHARER,
     UNDO,
@@ -61,12 +66,14 @@ def _beside_job(parallelism, completions):
 
 
 _THREE = _web(1, "Deployment", 3)
-_RECREATED = _web(1, "Deployment", 6, strategy={"type": "Recreate"})
+_RECREATED = _web(1, "Deployment", 6, strategy=RECREATE)
 _AGENTS = (*_web(2, "DaemonSet", 2), *start(SHARER, app("Deployment", 6)))
 _SURGING = _web(2, "DaemonSet", 2, updateStrategy=rolling(1, 0))
 _CAREFUL = _web(2, "Deployment", 8, strategy=rolling(0, 1))
 _CHART = (*_web(1, "Deployment", 2), *start(API, app("Deployment", 2)), *start(DB, app("Deployment", 2)))
-_WITH_DB = (*_web(1, "Deployment", 2), *start(DB, app("Deployment", 2, strategy={"type": "Recreate"})))
+_WITH_DB = (*_web(1, "Deployment", 2), *start(DB, app("Deployment", 2, strategy=RECREATE)))
+_WITH_JOB = (*_web(1, "Deployment", 3, strategy=RECREATE), *start(BATCH, job(1, 1, OLD)))
+_LATE_DB = (*_web(1, "Deployment", 1), *start(DB, app("Deployment", 1, times=(0.2, 5), strategy=RECREATE)))
 _ALL = dict.fromkeys((WEB, API, DB), NEW)
 
 EXAMPLES = (
@@ -119,6 +126,19 @@ EXAMPLES = (
     Situation("annotation", 4, _CAREFUL, remedy="set_max_unavailable", says={WEB: f"with {BY_DEVICE}=true"}),
     Situation("node", 4, (*_THREE, Step("add_node", "n1"), Step("cordon", "n1")), remedy="uncordon_nodes"),
     Situation("device", 4, (*_THREE, Step("plug_cordoned", "n0")), remedy="uncordon_devices", from_dump=True),
+    # The waiter would take the device that a remedy empties.
+    Situation("outranked", 4, (*_THREE, *waiter(HIGH)), remedy="add_devices", says={WEB: OUTRANKED}),
+    Situation("longjob", 4, (*_WITH_JOB, *waiter()), job_seconds=LONG_JOB, finishes=True),
+    # The new pod of `db` comes while that of `web` runs its init container. It has to join that device.
+    Situation(
+        "init",
+        4,
+        (*_LATE_DB, Step("plug", "n0"), Step("plug", "n0")),
+        release={WEB: NEW, DB: NEW},
+        inits={WEB: 20},
+        finishes=True,
+        new_locks=1,
+    ),
 )
 LONG_EXAMPLES = (
     Situation("job", 4, _beside_job(1, 2), job_seconds=15, finishes=True),

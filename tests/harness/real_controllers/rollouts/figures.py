@@ -4,8 +4,8 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from harness.real_controllers import progress
-from harness.real_controllers.rollouts.situations import WAITER
-from harness.real_controllers.rollouts.trials import closings, stopped
+from harness.real_controllers.rollouts.situations import BATCH, WAITER
+from harness.real_controllers.rollouts.trials import closings, holders, is_outranked, stopped
 
 
 @dataclass
@@ -27,6 +27,12 @@ class Figures:
             f"of {len(trial.names)} workload(s)": True,
             "beside a waiting pod": progress.pending_pods(record, WAITER, trial.began),
             "beside a Job": situation.job_seconds,
+            "beside a waiting pod of higher priority": is_outranked(record, trial.began),
+            "on the device of a Job": any(
+                BATCH in apps and apps.intersection(trial.names)
+                for apps in holders(record, trial.began).values()
+            ),
+            "with a slow init container": situation.inits,
             "with a closed device": any(closings(record)),
             "with a slow start": situation.slow,
         }

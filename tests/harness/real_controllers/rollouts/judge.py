@@ -17,8 +17,8 @@ from harness.real_controllers.record import (
     uid_of,
 )
 from harness.real_controllers.rollouts import trials
-from harness.real_controllers.rollouts.remedies import given_up_in, in_the_way_in, remedies_in
-from harness.real_controllers.rollouts.situations import BATCH, LOW
+from harness.real_controllers.rollouts.remedies import OUTRANKED, given_up_in, in_the_way_in, remedies_in
+from harness.real_controllers.rollouts.situations import BATCH, LOW, RECREATE, WAITER
 from harness.real_controllers.rollouts.trials import COST, annotations_of, offered, stopped, verdicts
 from harness.real_controllers.steps import BY_DEVICE
 
@@ -104,6 +104,13 @@ def downtime_is_named_and_comes_last(record, trial):
             yield Breach(f"the operator said: {message}")
 
 
+def old_pods_are_kept_only_beside_a_higher_priority(record, trial):
+    for message, remedies in _advice(record, trial):
+        ends_pods = any(one.disrupted for one in remedies)
+        if OUTRANKED in message and (ends_pods or not trials.is_outranked(record, trial.began)):
+            yield Breach(f"the operator said: {message}")
+
+
 def no_false_alarm(record, trial):
     """A rollout that was told that it cannot finish does not finish when left alone, also after a remedy."""
     before = [text for _, text in (*trials.said(record, trial), *trial.explanations)]
@@ -118,7 +125,8 @@ def no_false_alarm(record, trial):
 def the_remedy_works(record, trial):
     for name in trial.promised if trial.remedy else ():
         if not progress.is_complete(record, name, trial.ended):
-            yield Breach(f"{name} did not finish after {trial.remedy}")
+            left = sum(map(progress.is_available, record.pods(name, trial.ended)))
+            yield Breach(f"{name} did not finish after {trial.remedy}, and has {left} available replica(s)")
 
 
 def the_remedy_takes_no_more_down_than_it_says(record, trial):
@@ -134,6 +142,24 @@ def the_remedy_takes_no_more_down_than_it_says(record, trial):
             return
 
 
+def a_restart_outlasts_a_job(record, trial):
+    """With `Recreate`, a workload gets back a device that it shared only with a Job, unless outranked."""
+    if trials.is_outranked(record, trial.began):
+        return
+    before, after = trials.holders(record, trial.began), trials.holders(record, trial.decided)
+    for name in stopped(record, trial):
+        if record.workload(name, trial.decided)["spec"].get("strategy") == RECREATE:
+            for device in (one for one in before if before[one] == {name, BATCH} and WAITER in after[one]):
+                yield Breach(f"{WAITER} took {'/'.join(device)}, for which {name} had waited")
+
+
+def no_pod_is_said_to_have_never_started(record, trial):
+    """The kubelets start each bound pod, or its init container."""
+    for name, text in (*trials.said(record, trial), *trial.explanations):
+        if "never started" in " ".join(text.split()):
+            yield Breach(f"{name} was told: {text}")
+
+
 def the_example_ends_as_written(record, trial):
     situation, names = trial.situation, stopped(record, trial)
     if situation.finishes and names:
@@ -141,6 +167,9 @@ def the_example_ends_as_written(record, trial):
     # `simulate` does not know when a Job ends.
     if situation.finishes and trial.warning and not situation.job_seconds:
         yield Breach(f"simulate warned in vain: {trial.forecast}")
+    locks = sum(not apps.isdisjoint(trial.names) for apps in trials.holders(record, trial.decided).values())
+    if situation.new_locks not in (0, locks):
+        yield Breach(f"the new pods have {locks} devices instead of {situation.new_locks}")
     remedies = offered(record, trial)
     if situation.remedy and situation.remedy not in (remedy.action for remedy in remedies):
         yield Breach(f"{situation.remedy} is not among {list(map(str, remedies))}", may_heal=bool(names))
@@ -186,9 +215,12 @@ PROMISES = (
     explain_agrees,
     the_advice_is_a_remedy,
     downtime_is_named_and_comes_last,
+    old_pods_are_kept_only_beside_a_higher_priority,
     no_false_alarm,
     the_remedy_works,
     the_remedy_takes_no_more_down_than_it_says,
+    a_restart_outlasts_a_job,
+    no_pod_is_said_to_have_never_started,
     the_example_ends_as_written,
     availability_follows_the_strategy,
     nothing_is_evicted,

@@ -18,7 +18,7 @@ from harness.operator import command
 from harness.real_controllers import manifests, progress
 from harness.real_controllers.pace import beats_in
 from harness.real_controllers.player import PATIENCE, SKIPPED, Player
-from harness.real_controllers.record import app_of, devices_of, name_of, runs
+from harness.real_controllers.record import app_of, devices_of, initializes, name_of, runs
 from harness.real_controllers.rollouts import judge, trials
 from harness.real_controllers.rollouts.remedies import given_up_in
 from harness.real_controllers.rollouts.situations import BATCH, SETTING, UNDO, WEB, rolling
@@ -81,10 +81,12 @@ class RolloutPlayer(Player):
         made = super()._manifest(name)
         if name == BATCH:
             made["spec"] |= self._apps[name].spec
-        if name in self._history.slow and len(self._revisions[name]) > 1:
-            made["spec"]["template"]["metadata"]["annotations"][manifests.WARMS] = str(
-                self._history.slow[name]
-            )
+        template, is_new = made["spec"]["template"], len(self._revisions[name]) > 1
+        if is_new and name in self._history.slow:
+            template["metadata"]["annotations"][manifests.WARMS] = str(self._history.slow[name])
+        if is_new and name in self._history.inits:
+            template["metadata"]["annotations"][manifests.INITS] = str(self._history.inits[name])
+            template["spec"]["initContainers"] = [{"name": "init", "image": "download"}]
         return made
 
     async def _end_job_pods(self):
@@ -129,12 +131,12 @@ class RolloutPlayer(Player):
         trial.decided = self._now()
 
     async def _explain(self, trial):
-        """Ask about one pending pod of each workload."""
+        """Ask about one pending pod of each workload, or else about one that runs its init container."""
         for name in trial.names:
             pods, workload = progress.pending_pods(self._record, name), self._record.workload(name)
             own = [pod for pod in pods if progress.names_rollout(progress.refusal_of(pod), workload)]
             blaming = [pod for pod in pods if given_up_in(progress.refusal_of(pod))]
-            for pod in (own or blaming or pods)[:1]:
+            for pod in (own or blaming or pods or list(filter(initializes, self._pods(name))))[:1]:
                 done = await self._command("explain", *self._settings, "--lease=", "pod", name_of(pod))
                 trial.explanations.append((name, done.stdout + done.stderr))
 
@@ -142,6 +144,9 @@ class RolloutPlayer(Player):
         if not (remedies := trials.offered(self._record, trial)):
             return
         wanted = [remedy for remedy in remedies if remedy.action == self._history.remedy]
+        if trials.is_outranked(self._record, trial.decided):
+            # The remedies that end pods are those that could lose a device.
+            wanted = [remedy for remedy in remedies if remedy.disrupted] or wanted
         trial.remedy = random.Random(f"remedy {self._history.seed}").choice(wanted or remedies)
         if trial.remedy.annotated:
             await self._do(Step("annotate", value=trial.remedy.annotated))

@@ -13,9 +13,12 @@ from harness.real_controllers.rollouts.situations import (
     API,
     BATCH,
     DB,
+    HIGH,
+    LONG_JOB,
     LOW,
     NEW,
     OLD,
+    RECREATE,
     SHARER,
     USUAL,
     WEB,
@@ -36,7 +39,7 @@ _MOST_PODS = 16
 
 
 def draw(seed):
-    pick = random.Random(f"release {seed}")
+    pick, rivals = random.Random(f"release {seed}"), random.Random(f"rivals {seed}")
     preemption = pick.choices(("off", "close", "evict"), (4, 2, 1))[0]
     names = (WEB, API, DB)[: pick.choices((1, 2, 3), (3, 4, 3))[0]]
     kinds = {name: pick.choices(("Deployment", "StatefulSet"), (3, 2))[0] for name in names}
@@ -46,7 +49,10 @@ def draw(seed):
         kinds[SHARER] = "Deployment"
     if pick.random() < (0.25 if preemption == "off" else 0.7):
         kinds[BATCH] = "Job"
-    groups = _groups(pick, kinds)
+    # `web` is recreated while a Job still needs the old setting, and another pod waits for the device.
+    if awaits_job := kinds[WEB] == "Deployment" and rivals.random() < 0.2:
+        kinds[BATCH] = "Job"
+    groups = _groups(pick, kinds, awaits_job)
     slots = max(pick.choice((2, 2, 3, 4, 4, 8)), *map(len, groups.values()))
     nodes = [f"n{number}" for number in range(pick.randint(1, 3))]
     steps, places = [Step("add_bare_node", node) for node in nodes], cycle(nodes)
@@ -54,9 +60,13 @@ def draw(seed):
         most = max(1, min(4, _MOST_PODS // slots // len(groups)))
         count = len(nodes) if "DaemonSet" in members.values() else pick.randint(1, most)
         steps += _fill(pick, subnet, members, list(islice(places, count)), slots)
-    # A waiter that may evict the Job would not wait.
+    if awaits_job:
+        steps = list(map(_awaiting_job, steps))
+    # A waiter that may evict would not wait.
     lowest = min(step.value.priority for step in steps if step.action == "start")
-    steps += _surroundings(pick, nodes, has_agents, lowest if preemption == "evict" else USUAL)
+    outranks = preemption != "evict" and not awaits_job and rivals.random() < 0.35
+    priority = HIGH if outranks else lowest if preemption == "evict" else USUAL
+    steps += _surroundings(pick, nodes, has_agents, priority, outranks or awaits_job)
     one_value, is_slow = pick.random() < 0.6, pick.random() < 0.35
     values = {name: NEW if one_value else f"{NEW}-{name}" for name in names}
     return Situation(
@@ -66,16 +76,24 @@ def draw(seed):
         Features(preemption=preemption, repack=False),
         release={name: None if pick.random() < 0.1 else values[name] for name in names},
         slow={name: pick.randint(15, 25) for name in names if is_slow and pick.random() < 0.8},
-        job_seconds=pick.randint(10, 16) if BATCH in kinds else 0,
+        inits={name: rivals.randint(10, 20) for name in names if not is_slow and rivals.random() < 0.2},
+        job_seconds=LONG_JOB if awaits_job else pick.randint(10, 16) if BATCH in kinds else 0,
         from_dump=pick.random() < 0.5,
     )
 
 
-def _groups(pick, kinds):
+def _awaiting_job(step):
+    if step.action != "start" or step.target not in (WEB, BATCH):
+        return step
+    spec = {"strategy": RECREATE} if step.target == WEB else {"completions": 1}
+    return replace(step, value=replace(step.value, spec=spec))
+
+
+def _groups(pick, kinds, awaits_job):
     """Return the workloads of each old subnet, with their kinds."""
     together, groups = pick.random() < 0.65, {}
     for name, kind in kinds.items():
-        shares = name in (WEB, SHARER) or (pick.random() < 0.3 if name == BATCH else together)
+        shares = name in (WEB, SHARER) or (awaits_job or pick.random() < 0.3 if name == BATCH else together)
         groups.setdefault(OLD if shares else f"{OLD}-{name}", {})[name] = kind
     return groups
 
@@ -122,7 +140,7 @@ def _app(pick, kind, replicas, subnet, by_device):
     return app(kind, replicas, subnet, by_device and kind == "Deployment", times, **spec)
 
 
-def _surroundings(pick, nodes, has_agents, priority):
+def _surroundings(pick, nodes, has_agents, priority, is_contested):
     """Add spare devices, cordoned ones, a waiting pod and a lock limit. A DaemonSet would take a new node."""
     spare = pick.choice((0, 0, 0, 1, 1, 2))
     steps = [Step("plug", pick.choice(nodes)) for _ in range(spare)]
@@ -131,7 +149,7 @@ def _surroundings(pick, nodes, has_agents, priority):
             steps.append(Step("plug_cordoned", pick.choice(nodes)))
         else:
             steps += [Step("add_node", f"spare{number}"), Step("cordon", f"spare{number}")]
-    if not spare and pick.random() < 0.25:
+    if not spare and (pick.random() < 0.25 or is_contested):
         steps += [Step("until_settled", pause=4), *waiter(priority)]
     if pick.random() < 0.15:
         steps += at_limit(0 if has_agents else pick.choice((0, 2)))

@@ -7,6 +7,7 @@ from harness.real_controllers.progress import without_nodes
 from harness.real_controllers.record import name_of
 from harness.real_controllers.steps import BY_DEVICE, Step
 
+OUTRANKED = "; keep the old pods running: a pending pod of higher priority could take their devices"
 _ANY = "Deployment StatefulSet DaemonSet"
 _NAMED = r"(?P<kind>[A-Z]\w+) (?P<name>[\w.-]+)"
 _NUMBER, _LIST = r"(?P<number>\d+)", r"(?P<list>[\w./-]+(?:, [\w./-]+)*)"
@@ -81,7 +82,7 @@ def in_the_way_in(message):
 
 def remedies_in(message, workload):
     """The annotation belongs to the remedies that follow it."""
-    first, *rest = _ANNOTATE.split(without_nodes(message))
+    first, *rest = _ANNOTATE.split(without_nodes(message).removesuffix(OUTRANKED))
     found = [_remedy(text, workload, ()) for text in first.rpartition("; ")[2].split(", or ") if text]
     return found + [
         _remedy(text, workload, _names(rest[0])) for one in rest[1:] for text in one.split(", or ")

@@ -12,8 +12,11 @@ WEB, API, DB = "web", "api", "db"
 SHARER, WAITER, BATCH = "clients", "waiter", "batch"
 OLD, NEW, OTHER = "old", "new", "other"
 SETTING, IMAGE, UNDO = "setting", "image", "undo"
-LOW, USUAL = 1, 2
+LOW, USUAL, HIGH = 1, 2, 100
 """Priorities."""
+LONG_JOB = 45
+"""Seconds of a Job's pod that outlasts a reservation without progress."""
+RECREATE = {"type": "Recreate"}
 _MOST_PODS = {"Deployment": 32, "StatefulSet": 12, "DaemonSet": 32}
 
 
@@ -27,6 +30,8 @@ class Situation(History):
     """The workloads that one apply changes, with their new subnets. With None, only the image changes."""
     slow: dict = field(default_factory=dict)
     """The seconds that the first new pods of a workload take to become ready on each node."""
+    inits: dict = field(default_factory=dict)
+    """The seconds for which their init containers run. The start is dated back beyond `--grace`."""
     job_seconds: float = 0
     """From the change on, the oldest pod of the Job `batch` succeeds at this interval."""
     from_dump: bool = False
@@ -37,6 +42,8 @@ class Situation(History):
     """The action of a remedy that the operator has to name. If empty, the seed chooses."""
     frees_all: bool = False
     """Whether the remedy has to finish the rollouts that it does not name, too."""
+    new_locks: int = 0
+    """The number of devices that the new pods have to share, unless it is 0."""
     says: dict = field(default_factory=dict)
     """For a workload, a text that one of its pods has to be told."""
 
@@ -112,9 +119,7 @@ def _cluster(pick, kind):
 def strategy(pick, kind):
     if kind == "Deployment":
         others = [rolling(*bounds) for bounds in ((1, 0), (0, 1), (1, 1), ("50%", "50%"), ("100%", 0))]
-        return pick.choices(
-            ({}, {"strategy": pick.choice(others)}, {"strategy": {"type": "Recreate"}}), (5, 3, 2)
-        )[0]
+        return pick.choices(({}, {"strategy": pick.choice(others)}, {"strategy": RECREATE}), (5, 3, 2))[0]
     if kind == "DaemonSet":
         return pick.choice(({}, {"updateStrategy": rolling(1, 0)}))
     # Many charts name the type. Then no partition is set, and a deleted old pod can return as an old one.

@@ -5,6 +5,7 @@ The rollouts are on their own from `Trial.began` to `Trial.decided`. A remedy ma
 
 import json
 import re
+from collections import defaultdict
 from dataclasses import dataclass, field
 from itertools import pairwise
 from math import inf
@@ -14,14 +15,17 @@ from harness.real_controllers.moves import PLAN
 from harness.real_controllers.record import (
     app_of,
     condition,
+    devices_of,
     ends,
     has_finished,
     name_of,
     node_of,
+    owner_of,
+    priority_of,
     uid_of,
 )
 from harness.real_controllers.rollouts.remedies import Remedy, remedies_in
-from harness.real_controllers.rollouts.situations import BATCH, WAITER, Situation
+from harness.real_controllers.rollouts.situations import BATCH, USUAL, WAITER, Situation
 from harness.real_controllers.steps import BY_DEVICE
 
 COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -127,6 +131,20 @@ def unsettled(record, version=inf):
         if sum(map(progress.is_available, record.pods(name_of(job), version))) < job["spec"]["parallelism"]:
             return f"{name_of(job)} lacks a running pod"
     return next((f"{name_of(pod)} has no deletion cost" for pod in lacking_costs(record, version)), "")
+
+
+def is_outranked(record, version):
+    """Tell whether a pod waits that has a higher priority than the workloads."""
+    return any(priority_of(pod) > USUAL for pod in progress.pending_pods(record, WAITER, version))
+
+
+def holders(record, version):
+    """Return the workloads on each device."""
+    found, lives = defaultdict(set), record.lives("Pod")
+    for claim in record.before("ResourceClaim", version):
+        for device in devices_of(claim) if owner_of(claim) in lives else ():
+            found[device].add(app_of(lives[owner_of(claim)][0].body))
+    return found
 
 
 def annotations_of(pod):
