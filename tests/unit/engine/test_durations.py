@@ -1,5 +1,8 @@
 """The relations between durations that the engine depends on. Each docstring says what would go wrong."""
 
+import ast
+from pathlib import Path
+
 from sharing_affinity.engine import Options
 from sharing_affinity.engine import durations as d
 
@@ -97,3 +100,21 @@ def test_a_plan_is_stored_checked_and_repeated_before_its_deadlines():
 def test_a_retry_of_repacking_sees_the_cluster_afresh():
     """The retry would otherwise repeat the last search with the same input."""
     assert max(d.REPACK_SURVEY_REUSE, d.WORKLOAD_READ_FRESH) < d.REPACK_RETRY
+
+
+def read_at_import(node):
+    if isinstance(node, ast.ImportFrom) and (node.module or "").endswith("engine.durations"):
+        yield node.lineno
+    if isinstance(node, ast.Attribute) and getattr(node.value, "id", "") == "durations":
+        yield node.lineno
+    is_function = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
+    for child in [node.args] if is_function else ast.iter_child_nodes(node):
+        yield from read_at_import(child)
+
+
+def test_no_module_copies_a_duration_at_import():
+    """Cluster tests scale the table at run time, and a copy would keep its value."""
+    sources = {path: path.read_text() for path in Path(d.__file__).parents[1].rglob("*.py")}
+    trees = {path: ast.parse(text) for path, text in sources.items() if "durations" in text}
+    assert trees
+    assert [f"{path}:{line}" for path, tree in trees.items() for line in read_at_import(tree)] == []
