@@ -6,6 +6,9 @@ of equal priority:
 * to the front, if the workload still has old pods;
 * to the front, if no operator has answered the pod, and the spec of the workload has been changed;
 * to the age of the workload, if no operator has answered the pod. So a new workload overtakes nobody.
+
+A standby that takes over moves up only the workloads with reserved devices. It has to try every pending pod,
+and the reservations could expire meanwhile.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ class Backlog:
         """The pods whose controller has to be read."""
         self._restarting: Container[Ref] = ()
 
-    def begin(self, restarting: Container[Ref], now: float) -> None:
+    def begin(self, restarting: Container[Ref], now: float, *, is_new: bool) -> None:
         state, objects, self._restarting = self._state, self._state.workload_objects, restarting
         pods = [pod for pod in map(state.pods.__getitem__, state.pending) if not state.is_served(pod)]
         if len({service_of(pod) for pod in pods}) < 2:
@@ -39,9 +42,9 @@ class Backlog:
         for pod in pods:
             if (workload := service_of(pod)) is None or (parse_time(pod.meta.created) or inf) > now:
                 continue
-            if workload in restarting or objects.has_revisions(workload):
+            if workload in restarting or (is_new and objects.has_revisions(workload)):
                 state.pending.backdate(pod, _FRONT)
-            elif not pod.told:
+            elif is_new and not pod.told:
                 self.unsorted.setdefault(workload, []).append(pod)
         self._until = now + durations.TAKEOVER_READ_WAIT
         state.pause_queue(self._until)

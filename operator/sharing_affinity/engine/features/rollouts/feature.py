@@ -39,9 +39,9 @@ class Rollouts(Feature):
         self.restarts.releasing(claim, now)
 
     def new_leader(self, now: float) -> None:
-        if now < self._watching_since + durations.TAKEOVER_AFTER_START:
+        if is_new := now < self._watching_since + durations.TAKEOVER_AFTER_START:
             self.restarts.catch_up(now)
-            self._backlog.begin(self.restarts.by_workload, now)
+        self._backlog.begin(self.restarts.by_workload, now, is_new=is_new)
 
     def cache_key(self, pod: Pod) -> Hashable:
         """Set a workload apart if devices are reserved for it, or if its message may name a rollout."""
