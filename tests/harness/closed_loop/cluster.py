@@ -9,6 +9,7 @@ from copy import copy
 from harness.closed_loop import workloads
 from harness.closed_loop.autoscaler import Autoscaled
 from harness.closed_loop.judge import Held, Scene
+from harness.closed_loop.pace import Pace, Paced
 from harness.objects import FENCE, allocated
 from harness.volumes import ZONE
 from harness.worlds import START
@@ -30,7 +31,7 @@ class Broken(AssertionError):  # noqa: N818 - a verdict
         self.promise = promise
 
 
-class Cluster(Autoscaled):
+class Cluster(Paced, Autoscaled):
     """``log`` has all that was done, and ``first_entry`` its length when each pod was created. ``on_plan`` is
     called with each new plan of the preemption of locks."""
 
@@ -44,10 +45,11 @@ class Cluster(Autoscaled):
         self.on_plan = lambda cluster, plan: None
 
     def fork(self, **attributes):
-        """A copy under a new leader, in which to play a prediction out."""
+        """A copy under a new leader, in which to play a prediction out. Its work takes no time."""
         other = copy(self)
         for name, value in vars(self).items():
             setattr(other, name, copy(value) if isinstance(value, dict | list | set) else value)
+        other.pace, other.worked = Pace(), 0.0
         other._uuids, other._serial = (itertools.count(10**6) for _ in range(2))
         vars(other).update(attributes, now=START)  # a standby that has watched from the start
         other.fail_over()
@@ -223,23 +225,27 @@ class Cluster(Autoscaled):
 
     def wait(self, seconds):
         for _ in range(round(seconds / TICK)):
-            self.now += TICK
-            for key, (until, raw) in list(self.away.items()):
-                if until <= self.now:
-                    del self.away[key]
-                    self.show({**raw, "metadata": {**raw["metadata"], "uid": f"uid-{key}-{self.now}"}})
-            for pod in [pod for pod, until in self.ends_at.items() if until <= self.now]:
-                self.end_pod(pod)
-            for pod in [
-                pod for pod, at in self.ready_at.items() if at <= self.now and not self.is_ready(pod)
-            ]:
-                self.set_ready(pod, True)
+            if self.worked < TICK:  # a busy operator works on without a break
+                self.now += TICK
+            self.worked = 0.0
+            self._follow_clock()
             self.run()  # the operator may be faster than a controller
             self.replace_pods()
             self.run()
             self.release_claims()
             if self.autoscaling:
                 self.autoscale()
+
+    def _follow_clock(self):
+        """Let hidden objects return, and pods end or become ready."""
+        for key, (until, raw) in list(self.away.items()):
+            if until <= self.now:
+                del self.away[key]
+                self.show({**raw, "metadata": {**raw["metadata"], "uid": f"uid-{key}-{self.now}"}})
+        for pod in [pod for pod, until in self.ends_at.items() if until <= self.now]:
+            self.end_pod(pod)
+        for pod in [pod for pod, at in self.ready_at.items() if at <= self.now and not self.is_ready(pod)]:
+            self.set_ready(pod, True)
 
     def come_to_rest(self, quiet=80.0):
         """Wait until nothing was done for a while. Closings repeat by design, and do not count."""
@@ -276,9 +282,13 @@ class Cluster(Autoscaled):
     # The operator.
 
     def run(self):
+        """Take turns until the operator rests, or has worked for a whole tick."""
         for _ in range(400):
-            if not self.turn():
+            began = self.now
+            if self.worked >= TICK or not self.turn():
                 return
+            if int(self.now) > int(began):
+                self._follow_clock()
         raise Broken("the engine comes to rest", self.log[-6:])
 
     def turn(self):
@@ -286,13 +296,13 @@ class Cluster(Autoscaled):
         self.count_budgets()
         self.schedule()
         evicting = {plan.pod[1]: plan for plan in self.engine.plans() if plan.evicts}
-        self.engine.plan(self.now, self._note_plans)
-        self._note_plans()
-        review = self.engine.review_plans(self.now)
+        self.postponed = False
+        self.take_planning_steps(self._note_plans)
+        review = self.take_review()
         self.log += [("end", ending) for ending in review.endings]
         for order in (orders := review.orders):
             self.obey(order)
-        decided = self.engine.work(self.now, self.new_uuid, iter((True, False)).__next__)
+        decided = self.decide_next()
         placed = [one.decision for one in decided if isinstance(one.decision, Placed)]
         for decision in placed:
             self.allocate(decision)
@@ -304,7 +314,8 @@ class Cluster(Autoscaled):
             self.events.append((notice.reason, notice.name, notice.message))
             if "may evict again" in notice.message:
                 self._note_failure(evicting[notice.name])
-        return orders or decided or bound or self.engine.extract(0) or self.engine.next_at() <= self.now
+        is_due = self.postponed or self.engine.next_at() <= self.now
+        return orders or decided or bound or self.engine.extract(0) or is_due
 
     def allocate(self, decision):
         before = self.scene() if self.tenancy.limit else None
@@ -321,7 +332,6 @@ class Cluster(Autoscaled):
             if ("close", plan.pod[1], plan.since) not in self.log:
                 self.log.append(("close", plan.pod[1], plan.since))
                 self.on_plan(self, plan)
-        return True
 
     def _note_failure(self, plan):
         self.log.append(("fail", plan.pod[1]))

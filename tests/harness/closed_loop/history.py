@@ -7,6 +7,7 @@ from random import Random
 
 from harness.closed_loop import node_promises, predictions, troubles, workloads
 from harness.closed_loop.cluster import TICK, Broken, Cluster
+from harness.closed_loop.pace import Pace
 
 STEPS = 10
 
@@ -25,8 +26,10 @@ class History:
             self.cluster = Cluster(machine, mode)
         self.cluster.on_plan = predictions.of_lock_plan
         self.broken, self._workloads = [], 0
+        self.pace = Pace.draw(Random(f"pace {seed}"))
 
     def play(self):
+        self.cluster.pace = self.pace
         with self._noting():
             self._play(self.cluster, self.random)
         return self.broken

@@ -184,11 +184,13 @@ def of_questions(cluster):
     def state():
         return engine.fingerprint(), engine.lock_table(), engine.plans(), engine.waiting(), engine.assumed()
 
+    cluster.extract()  # a busy operator may have evaluations left
     before = state()
     answers()
     cluster.extract()
     first = answers()
     differing = [pair for pair in zip(first, answers(), strict=True) if pair[0] != pair[1]]
     require(not differing, "a question gets the same answer again", differing)
-    require(state() == before, "a question changes nothing")
+    changed = [pair for pair in zip(before, state(), strict=True) if pair[0] != pair[1]]
+    require(not changed, "a question changes nothing", changed)
     require(engine.fingerprint() == cluster.restarted().engine.fingerprint(), "memory equals the objects")

@@ -11,8 +11,10 @@ from harness.closed_loop.history import History
 from harness.closed_loop.predictions import require
 from harness.closed_loop.restarting import Restarting
 from harness.closed_loop.workloads import Ask, Tenancy, Want
+from sharing_affinity.engine import durations
 
 TEAMS = ("default", "blue", "green")
+CROWD = 7
 
 
 class Features(NamedTuple):
@@ -58,6 +60,7 @@ class Restarts(History):
         self.cluster = cluster(machine, features.preemption, features.most, tenancy, repack=features.repack)
         self.cluster.on_plan = predictions.of_lock_plan
         self._services = set()
+        self.is_crowded = self.pace.decision * CROWD > durations.MAX_POD_BACKOFF
 
     def _play(self, cluster, random):
         for number in range(random.randint(2, 3)):
@@ -66,6 +69,8 @@ class Restarts(History):
             self._service()
             cluster.run()
         self._rival()
+        if self.is_crowded:
+            self._crowd()
         cluster.wait(random.choice((2, 6)) * TICK)
         events = [self._rival] * 3 + [self._restart, self._service, self._deploy, self._retire, self._delete]
         events += [cluster.fail_over_to_standby, self._new_process]
@@ -105,8 +110,12 @@ class Restarts(History):
             namespace=random.choice(TEAMS[:2]),
             ordered=controller == "StatefulSet" and random.random() < 0.6,
         )
+        if self.is_crowded and random.random() < 0.6:
+            # Its next pods are refused while the old ones end, and then queue behind the crowd.
+            whole = (want._replace(slots=workloads.SLOTS),)
+            ask = ask._replace(wants=whole, priority=0, controller="ReplicaSet", ordered=False)
         self._services.add(app)
-        self.cluster.deploy(ask, random.randint(1, 6 if want.slots == 1 else 3))
+        self.cluster.deploy(ask, random.randint(1, 6 if ask.wants[0].slots == 1 else 3))
 
     def _rival(self):
         """A pod with a value of its own, mostly of a team that has no service."""
@@ -119,6 +128,13 @@ class Restarts(History):
             namespace=random.choice((*TEAMS, TEAMS[-1])),
         )
         self.cluster.deploy(ask)
+
+    def _crowd(self):
+        """Fill the clean devices, and leave so many pods waiting that their retries can take all turns."""
+        scene = self.cluster.scene()
+        clean = len(scene.zones) * min(len(scene.machine.units), workloads.UNITS) - len(scene.locked())
+        for app in (self._name() for _ in range(clean + CROWD)):
+            self.cluster.deploy(Ask(app, (Want(app),), cpu=0, controller="", namespace=TEAMS[-1]))
 
     def _restart(self):
         """Restart up to three services at once. Those that change their setting get the same new one."""

@@ -149,7 +149,7 @@ class Watched(Reading):
                 targets = {held.node for held in self.scene().held.values() if held.want.subnet in subnets}
                 together = {ask for ask in moved if len({*self.nodes_of(ask)}) < 2}
                 self.stakes[plan.pod, plan.since] = {plan.node, *moved, *targets}, together, len(self.hits)
-        return super()._note_plans()
+        super()._note_plans()
 
     def hit(self, plan, stakes=None):
         """The later inputs that have hit what a plan counts on."""
