@@ -6,6 +6,7 @@ import pytest
 from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History
 from harness.closed_loop.labels import Labels
+from harness.closed_loop.pace import Pace
 from harness.closed_loop.repackings import Repackings
 from harness.closed_loop.restarts import Restarts
 
@@ -39,6 +40,14 @@ def test_some_restarts():
 
 def test_some_histories_with_labels():
     assert play(Labels, range(3)).keys() >= {"back", "relabel running", "relabel waiting"}
+
+
+@pytest.mark.long
+def test_an_older_pod_of_higher_priority_takes_no_device_that_evictions_free():
+    history = Labels(445)
+    history.pace, history.is_crowded = Pace(), False
+    assert not history.play()
+    assert any(entry[0] == "evict" for entry in history.cluster.log)
 
 
 @pytest.mark.long
