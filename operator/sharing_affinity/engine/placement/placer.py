@@ -185,7 +185,7 @@ class Placer:
             or self._place(pod_claims, view, new_uuid, detail)
         )
         if isinstance(decision, Unplaced) and hand_over.can_serve(
-            self._state, self.reader, pod_claims, now, last_hope=True
+            self.reader, pod_claims, now, last_hope=True
         ):
             return self._leave(pod_claims, now, decision.hints)
         return decision
@@ -352,7 +352,7 @@ class Placer:
             return None if preempts or isinstance(decision, Unplaced) else decision
         if hand_over.has_declined(self._state, pod_claims, now):
             return None
-        if hand_over.can_serve(self._state, self.reader, pod_claims, now, last_hope=False):
+        if hand_over.can_serve(self.reader, pod_claims, now, last_hope=False):
             return self._leave(pod_claims, now, frozenset({hints.ORDINARY_TAKEN}))
         return None
 

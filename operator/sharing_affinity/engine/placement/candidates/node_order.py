@@ -40,6 +40,7 @@ class Supply(NamedTuple):
     On an open node the request locks at least ``devices``. Requests with the same ``lock`` may share them.
     """
 
+    way: Alternative
     packed: Tier
     open: Tier
     lock: frozenset[tuple[str, KeyMap]]
@@ -99,7 +100,7 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now:
     """Choose the nodes for the claims of a pod. Without ``now``, its lock limit may rule out fewer."""
     only, why = allowed_nodes(state, pod_claims.pod, pod_claims.allocated)
     requests = pod_claims.alternatives
-    supplies = [[_supply(state, reader, pod_claims, way, only, now) for way in ways] for ways in requests]
+    supplies = [[_supply(reader, pod_claims, way, only, now) for way in ways] for ways in requests]
     anchor = next((i for i, request in enumerate(requests) if not any(w.spec.admin for w in request)), None)
     if anchor is None:
         # All requests are for admin access: any matching device will do.
@@ -113,10 +114,10 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now:
     free: list[Names] = []
     matching: list[Names] = []
     anywhere = False
-    for way, supply in zip(requests[anchor], supplies[anchor], strict=True):
+    for supply in supplies[anchor]:
         packed += supply.packed.lists
         free += supply.open.lists
-        for matches in way.matches:
+        for matches in supply.way.matches:
             matching.append(matches.where.nodes)
             anywhere |= bool(matches.elsewhere)
     if anywhere:
@@ -142,7 +143,6 @@ def _wish(reader: ClaimReader, pod_claims: PodClaims, way: Alternative) -> Wish:
 
 
 def _supply(
-    state: ClusterState,
     reader: ClaimReader,
     pod_claims: PodClaims,
     alternative: Alternative,
@@ -151,7 +151,7 @@ def _supply(
 ) -> Supply:
     packed: list[Fitting | Sequence[str]] = []
     free: list[Fitting | Sequence[str]] = []
-    spec, locks = alternative.spec, set()
+    state, spec, locks = reader.state, alternative.spec, set()
     sets_locks = takes_clean = not pod_claims.ours[alternative.claim].only_joins
     for matches in () if spec.admin else alternative.matches:
         for extractors, pools in matches.sets.items():
@@ -169,24 +169,24 @@ def _supply(
                 if extraction.keys in openings.locked:
                     packed.append(Fitting(openings.locked[extraction.keys], spec.capacity))
         if matches.elsewhere:
-            packed.append(_sharing_nodes(state, reader, pod_claims, alternative, matches))
+            packed.append(_sharing_nodes(reader, pod_claims, alternative, matches))
             free = [sorted(state.nodes)] if takes_clean else free
     only_joins = not takes_clean and bool(locks)
-    supply = Supply(Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1), only_joins)
+    supply = Supply(
+        alternative, Tier(packed, only), Tier(free, only), frozenset(locks), max(spec.count, 1), only_joins
+    )
     if state.lock_limits and locks:
-        supply = _within_limits(state, pod_claims.pod.meta.namespace, alternative, supply, now)
+        supply = _within_limits(state, pod_claims.pod.meta.namespace, supply, now)
     if not pod_claims.preferred or spec.admin:
         return supply
-    liked, preferred_keys = _liked_nodes(state, reader, pod_claims, alternative)
+    liked, preferred_keys = _liked_nodes(reader, pod_claims, alternative)
     return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys)
 
 
-def _within_limits(
-    state: ClusterState, namespace: str, alternative: Alternative, supply: Supply, now: float
-) -> Supply:
+def _within_limits(state: ClusterState, namespace: str, supply: Supply, now: float) -> Supply:
     """Leave out the nodes without a compatible lock, if the namespace may not lock enough devices."""
     left = 0.0
-    for matches in alternative.matches:
+    for matches in supply.way.matches:
         for driver, extractors in matches.sets:
             if limit_on(state, namespace, driver, extractors) is None:
                 return supply
@@ -197,7 +197,7 @@ def _within_limits(
 
 
 def _liked_nodes(
-    state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, alternative: Alternative
+    reader: ClaimReader, pod_claims: PodClaims, alternative: Alternative
 ) -> tuple[list[Fitting | Sequence[str]], int]:
     """The nodes for `Supply.liked`, and the number of the request's preferred keys."""
     liked: list[Fitting | Sequence[str]] = []
@@ -209,7 +209,7 @@ def _liked_nodes(
             if (openings := matches.where.openings.get((pool.driver, pool.extractors))) is not None:
                 found = (openings.locked.get(with_preferred(extraction.keys, pair)) for pair in preferred)
                 liked += (Fitting(nodes, alternative.spec.capacity) for nodes in found if nodes)
-            liked.append(_sharing_nodes(state, reader, pod_claims, alternative, matches, preferred))
+            liked.append(_sharing_nodes(reader, pod_claims, alternative, matches, preferred))
     return liked, most
 
 
@@ -226,7 +226,6 @@ def _may_be_clean(reader: ClaimReader, pod_claims: PodClaims, driver: str, keys:
 
 
 def _sharing_nodes(
-    state: ClusterState,
     reader: ClaimReader,
     pod_claims: PodClaims,
     alternative: Alternative,
@@ -235,7 +234,7 @@ def _sharing_nodes(
 ) -> list[str]:
     """The nodes that reach a device with a compatible lock in a pool of several nodes, such as a rack. With
     ``preferred``, a holder of the device has one of these values."""
-    found: set[str] = set()
+    state, found = reader.state, set[str]()
     for pool_id in matches.elsewhere:
         place = matches.where.places.get(pool_id)
         if place is None or not place.keys:

@@ -92,11 +92,11 @@ class ClaimReader:
     """Reads the claims of pods and their affinity keys."""
 
     def __init__(self, state: ClusterState) -> None:
-        self._state = state
+        self.state = state
 
     def open(self, key: PodKey) -> PodClaims | NotServed | Unplaced:
         """Return the pod with its claims, or why there is nothing to decide. Raises :class:`NotReady`."""
-        state = self._state
+        state = self.state
         pod = state.pods.get(key)
         if pod is None or pod.finished or pod.meta.deleting:
             return NotServed(Reason.NOT_OURS, Cause.ENDED())
@@ -157,20 +157,20 @@ class ClaimReader:
 
     def sort(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
         """As :meth:`open`, for unallocated claims that the state does not have. None: they have a problem."""
-        self._state.device_index.require(self.signatures(claims), pod.meta.namespace)
+        self.state.device_index.require(self.signatures(claims), pod.meta.namespace)
         pod_claims = PodClaims(pod)
         return pod_claims if self._sort_claims(pod_claims, claims) is None else None
 
     def would_serve(self, pod: Pod, claims: Sequence[Claim]) -> bool:
         """Whether only devices are missing, if these claims turn out to be the operator's."""
-        groups = self._state.groups
+        groups = self.state.groups
         if pod.group and (self._lacks_group(pod) or len(groups.members(pod).ready) < groups.needed(pod)):
             return False
         return self._unserved(PodClaims(pod, tuple(claims))) is None
 
     def _needs_operator(self, pod: Pod) -> bool:
         """Whether only affinity pools can serve a request of the pod. Raises :class:`NotReady`."""
-        state = self._state
+        state = self.state
         claims = state.open_claims(pod)
         state.device_index.require(self.signatures(claims), pod.meta.namespace)
         requests = (ways for claim in claims for ways in self._wishes(0, claim))
@@ -178,7 +178,7 @@ class ClaimReader:
 
     def _awaited_class(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request without any device, whose DeviceClass is about to get devices."""
-        awaited = self._state.awaited_classes
+        awaited = self.state.awaited_classes
         for ways in (ways for claim in claims for ways in self._wishes(0, claim)):
             if not any(matches.affinity or matches.stock for way in ways for matches in way.matches):
                 for way in ways:
@@ -188,7 +188,7 @@ class ClaimReader:
 
     def unfenced(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a matching pool that kube-scheduler allocates from, although it has extractors."""
-        state = self._state
+        state = self.state
         found = (
             pool_id
             for claim in claims
@@ -224,7 +224,7 @@ class ClaimReader:
 
     def _absent(self, request: str, classes: Sequence[DeviceClass]) -> Finding | None:
         """Find a driver of the operator's that may serve a request, but does not publish its devices."""
-        state = self._state
+        state = self.state
         withdrawn = state.withdrawals.by_pool()
         drivers = {pool.driver for pool in state.pools.values() if pool.affinity}
         drivers |= state.pool_cache.drivers.keys() & {driver for driver, _ in withdrawn}
@@ -249,13 +249,13 @@ class ClaimReader:
         for claim in claims:
             for request in claim.requests:
                 for _, spec in request.alternatives():
-                    device_class = self._state.classes.get(spec.device_class)
+                    device_class = self.state.classes.get(spec.device_class)
                     if device_class is not None:
                         yield signature(device_class, spec)
 
     def _extended_problem(self, pod: Pod) -> Finding | None:
         """Find an extended resource that only devices of affinity pools offer to the pod."""
-        state = self._state
+        state = self.state
         for name in sorted(state.extended.keys() & pod.requests.keys()):
             device_class = state.classes[state.extended[name]]
             matches = state.device_index.matches(device_class, _ANY)
@@ -266,7 +266,7 @@ class ClaimReader:
 
     def _lacks_group(self, pod: Pod) -> bool:
         """Whether the pod waits for its PodGroup. If PodGroups cannot be read, members are single pods."""
-        state = self._state
+        state = self.state
         return not pod.node_name and state.groups.of(pod) is None and "PodGroup" not in state.storage.unseen
 
     def _unserved(self, pod_claims: PodClaims) -> Finding | None:
@@ -274,7 +274,7 @@ class ClaimReader:
         pod = pod_claims.pod
         if pod.node_name and not pod.scheduled:
             return Cause.NODE_NAME()
-        if (group := self._state.groups.of(pod)) is not None:
+        if (group := self.state.groups.of(pod)) is not None:
             ours = {claim.meta.name for claim in pod_claims.ours}
             if any(entry.claim in ours and group.owns(entry) for entry in pod.claims):
                 return Cause.POD_GROUP(group=pod.group)
@@ -326,13 +326,13 @@ class ClaimReader:
             if claim.unknown_strategy is not None:
                 finding = Cause.UNKNOWN_STRATEGY(claim=name, strategy=claim.unknown_strategy)
                 return Unplaced(Reason.UNSUPPORTED, finding, claim=name)
-            if self._state.pool_cache.key_labels and self._lacks_room_for_labels(
+            if self.state.pool_cache.key_labels and self._lacks_room_for_labels(
                 pod_claims.pod, claim, alternatives
             ):
                 return Unplaced(Reason.UNSUPPORTED, Variant.NO_ROOM_FOR_LABELS(claim=name), claim=name)
             ours.append(claim)
             wanted += alternatives
-        if sum(weight(config) for claim in ours for config in claim.configs) > self._state.extractions.room:
+        if sum(weight(config) for claim in ours for config in claim.configs) > self.state.extractions.room:
             return Unplaced(Reason.UNSUPPORTED, Cause.LARGE_CONFIGS())
         pod_claims.ours, pod_claims.others = tuple(ours), tuple(others)
         pod_claims.alternatives = tuple(wanted)
@@ -348,7 +348,7 @@ class ClaimReader:
 
     def _native(self, claim: Claim, alternatives: Alternatives, fenced: Sequence[str]) -> list[str]:
         """The ``fenced`` requests whose pools have only a fence that a command has assumed."""
-        rules = self._state.pool_cache.rules
+        rules = self.state.pool_cache.rules
         return [
             request.name
             for request, ways in zip(claim.requests, alternatives, strict=True)
@@ -363,14 +363,14 @@ class ClaimReader:
         )
 
     def _wish(self, index: int, name: str, spec: RequestSpec) -> Alternative:
-        device_class = self._state.classes.get(spec.device_class)
-        known = (self._state.device_index.matches(device_class, spec),) if device_class is not None else ()
+        device_class = self.state.classes.get(spec.device_class)
+        known = (self.state.device_index.matches(device_class, spec),) if device_class is not None else ()
         return Alternative(index, name, spec, device_class, known)
 
     def extractor_sets(self, alternative: Alternative) -> Iterator[tuple[Pool, Iterable[PoolId]]]:
         """The matching pools by extractor set: one of them, and all of them."""
         for pools in (pools for matches in alternative.matches for pools in matches.sets.values()):
-            yield self._state.pools[next(iter(pools))], pools
+            yield self.state.pools[next(iter(pools))], pools
 
     def keyed(
         self, pod_claims: PodClaims, way: Alternative
@@ -378,7 +378,7 @@ class ClaimReader:
         """The keys of a request for each extractor set, with one pool of the set."""
         for matches in way.matches:
             for pools in matches.sets.values():
-                pool = self._state.pools[next(iter(pools))]
+                pool = self.state.pools[next(iter(pools))]
                 yield matches, pool, self.keys_of(pod_claims, pool, way.claim, way.name)
 
     def outcome(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Awaited:
@@ -388,12 +388,12 @@ class ClaimReader:
         if found is not None:
             return found
         inputs = self._inputs(pod_claims, index, name, pool.driver)
-        outcome = self._state.extractions.outcome(pool.extractors, inputs.configs, inputs.labels)
+        outcome = self.state.extractions.outcome(pool.extractors, inputs.configs, inputs.labels)
         if pool.by_namespace and isinstance(outcome, Extracted):
             outcome = Extracted(with_namespace(outcome.keys, pod_claims.ours[index].meta.namespace))
         if not isinstance(outcome, Awaited):
             pod_claims.keys[key] = outcome
-            self._state.extractor_health.note(pod_claims.ours[index].meta.uid, name, pool, outcome)
+            self.state.extractor_health.note(pod_claims.ours[index].meta.uid, name, pool, outcome)
         return outcome
 
     def awaited(self, pod_claims: PodClaims) -> Awaited | None:
@@ -406,7 +406,7 @@ class ClaimReader:
 
     def read_preferred(self, pod_claims: PodClaims, alternative: Alternative, driver: str) -> Awaited | None:
         """Extract the preferred keys of a request into ``pod_claims``, or return a queued evaluation."""
-        state = self._state
+        state = self.state
         declared = state.pool_cache.drivers.get(driver)
         if declared is None or not state.options.scoring or not (extractors := declared.preferred):
             return None
@@ -425,7 +425,7 @@ class ClaimReader:
         parent = name.partition("/")[0]
         request = next(r for r in claim.requests if r.name == parent)
         spec = dict(request.alternatives())[name]
-        device_class = self._state.classes.get(spec.device_class)
+        device_class = self.state.classes.get(spec.device_class)
         return key_inputs(claim, driver, name, Pending(device_class, pod_claims.pod.labels))
 
     def claim_keys(self, pod_claims: PodClaims) -> Iterator[RequestKeys]:
@@ -444,7 +444,7 @@ class ClaimReader:
         """As :meth:`outcome`. Keys that are not extracted yet count as missing. A finding: a value is not
         accepted."""
         outcome = self.outcome(pod_claims, pool, index, name)
-        if self._state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
+        if self.state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
             return Withheld(outcome)
         if pool.accepted_values is not None and isinstance(outcome, Extracted):
             return pool.accepted_values.refusal(outcome.keys, pool.driver, name, pool.label_keys) or outcome

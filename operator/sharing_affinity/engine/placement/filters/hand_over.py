@@ -23,9 +23,7 @@ MAX_ORDINARY: Final = 64
 """Maximum number of nodes to search for free ordinary devices."""
 
 
-def can_serve(
-    state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now: float, *, last_hope: bool
-) -> bool:
+def can_serve(reader: ClaimReader, pod_claims: PodClaims, now: float, *, last_hope: bool) -> bool:
     """Whether kube-scheduler can allocate all claims of a pod.
 
     As a ``last_hope``, preemption counts, and so do too many nodes to look at.
@@ -33,8 +31,8 @@ def can_serve(
     if not all(map(_reaches_ordinary, pod_claims.alternatives)):
         return False
     every = PodClaims(pod_claims.pod, (), (*pod_claims.ours, *pod_claims.others), pod_claims.allocated)
-    attempt = Attempt(state, reader, every, now)
-    nodes = _nodes_with_room(state, pod_claims.alternatives[0])
+    attempt = Attempt(reader.state, reader, every, now)
+    nodes = _nodes_with_room(reader.state, pod_claims.alternatives[0])
     fitting = (node for node in nodes if attempt.fits(node) or (last_hope and attempt.victims(node)))
     for searched, node in enumerate(fitting):
         if searched >= MAX_ORDINARY:

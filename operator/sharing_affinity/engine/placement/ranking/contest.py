@@ -19,19 +19,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.allocator import Solution, preference
 from sharing_affinity.api import Claim, Node
-from sharing_affinity.engine.placement.candidates.node_order import Choice
+from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import packing
 from sharing_affinity.engine.placement.ranking.demand import Demand
-from sharing_affinity.engine.placement.ranking.rank import BEFORE_WASTE, Rank, if_locks_were_free
+from sharing_affinity.engine.placement.ranking.rank import BEFORE_WASTE, SPREAD_FIRST, Rank
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES, Sample
 from sharing_affinity.engine.placement.ranking.scores import Scorer, Table
-from sharing_affinity.engine.placement.ranking.warmth import NOTHING, Warmth, Ways, starts, warmth_of
+from sharing_affinity.engine.placement.ranking.warmth import NOTHING, Warmth, starts, warmth_of
 from sharing_affinity.engine.placement.ranking.waste import is_unlimited
 from sharing_affinity.engine.types import NodeScore, PodKey, Waste
 from sharing_affinity.nodes import static_reason
@@ -41,6 +42,8 @@ MAX_COMPARED: Final = 16
 _WARM: Final = 2
 """Nodes to add to a sample for their loaded settings; fourfold for pods with preferences or many devices."""
 _NAME: Final = attrgetter("meta.name")
+_RANK: Final = attrgetter("rank")
+_SPREAD_FIRST: Final = attrgetter(*(f"rank.{field}" for field in SPREAD_FIRST), "rank")
 
 
 class Winner(NamedTuple):
@@ -58,7 +61,7 @@ class _Entry:
     """The inputs of one node's `Rank`. They are optimistic estimates until its devices are searched."""
 
     node: Node
-    ways: Ways
+    ways: Sequence[Supply]
     choices: tuple[int, ...]  # for each firstAvailable, the index of the subrequest that gets devices
     takes_clean: bool
     locks: int
@@ -67,6 +70,7 @@ class _Entry:
     solution: Solution | None = None
     failed: bool = False
     needed: bool = False
+    crowds: bool = False
     waste: Waste | None = None
     warmth: Rank | None = None
     rank: Rank = NOTHING
@@ -78,8 +82,9 @@ class Contest:
     def __init__(self, attempt: Attempt, choice: Choice, failing: str = "") -> None:
         state, claims, scorer = attempt.state, attempt.pod_claims, Scorer(attempt)
         self._attempt, self._scorer, self._choice, self._failing = attempt, scorer, choice, failing
-        self._listed = [r.first_available for claim in claims.ours for r in claim.requests]
-        self._first_ways = [(r[0], s[0]) for r, s in zip(claims.alternatives, choice.supplies, strict=True)]
+        requests = (request for claim in claims.ours for request in claim.requests)
+        self._listed = [index for index, request in enumerate(requests) if request.first_available]
+        self._first_ways = [request[0] for request in choice.supplies]
         self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared, self._corrected, self._drawn = 1, 0, 0, 0
@@ -90,7 +95,7 @@ class Contest:
         self._demand = Demand(attempt)
         self._warmth = warmth_of(attempt, choice.supplies) if state.last_settings.by_pool else None
         self._by_total = not (scorer.gauge or self._warmth or (self._limited and self._spreads))
-        self._sharing_saves = bool(scorer.gauge) and not all(is_unlimited(*way) for way in self._first_ways)
+        self._sharing_saves = bool(scorer.gauge) and not all(map(is_unlimited, self._first_ways))
 
     def winner(self) -> Winner | None:
         """Return the best node that has devices for the pod. In a large cluster, a sample is ranked first."""
@@ -115,7 +120,7 @@ class Contest:
         for index, entry in enumerate(entries):
             scores = {plugin: column[index] for plugin, column in table.items()}
             cold = starts(self._attempt.state, entry.solution)[1] if self._warmth and entry.solution else 0
-            yield entry.rank, NodeScore(entry.node.name, scores, entry.locks, entry.waste, cold)
+            yield self._rank(entry), NodeScore(entry.node.name, scores, entry.locks, entry.waste, cold)
 
     def meets_preferences(self, winner: Winner, other: Winner) -> bool:
         """Check that ``winner`` scores at least as well as ``other`` in the preferences of the pod's spec."""
@@ -128,48 +133,47 @@ class Contest:
         missed, spread, total = entry.scores
         if not self._attempt.state.options.packing:
             return Rank(total_score=-total)
-        if missed:
+        if missed > 0:
             return Rank(pod_preferences=missed, total_score=-total)
         scorer, name, waste = self._scorer, entry.node.meta.name, entry.waste
         warmth = self._warmth_on(entry, self._warmth) if self._warmth else NOTHING
         shares = self._sharing_saves and not entry.takes_clean
-        return Rank(
-            preferred_keys_before_locks=-entry.agreement if entry.agreement and self._attempt.spare else 0,
-            new_locks=entry.locks,
-            preferred_keys=-entry.agreement,
-            needed_by_pending_pod=entry.needed,
-            cold_starts=warmth.cold_starts,
-            early_spread=-spread if self._spreads and not self._by_total else 0,
-            shares_no_device=not shares,
-            spread_on_shared_devices=(-spread, scorer.replicas.get(name, 0)) if shares else (0, 0),
-            last_whole_node=warmth.last_whole_node,
-            scarce_model=warmth.scarce_model,
-            replaced_setting=warmth.replaced_setting,
-            reused_setting=warmth.reused_setting,
-            failing_device=name == self._failing and scorer.gauge is not None,
-            waste=warmth.waste + (waste.total if waste else 0),
-            spread=-spread if scorer.gauge else 0,
-            total_score=-total,
-            free_devices=waste.free if waste else 0,
+        return Rank(  # by position, because so many keywords are slow
+            0,  # pod_preferences
+            entry.crowds,
+            -entry.agreement if entry.agreement and self._attempt.spare else 0,  # preferred_keys_before_locks
+            entry.locks,
+            -entry.agreement,  # preferred_keys
+            entry.needed,
+            warmth.cold_starts,
+            -spread if self._spreads and not self._by_total else 0,  # early_spread
+            not shares,
+            (-spread, scorer.replicas.get(name, 0)) if shares else (0, 0),  # spread_on_shared_devices
+            warmth.last_whole_node,
+            warmth.scarce_model,
+            warmth.replaced_setting,
+            warmth.reused_setting,
+            name == self._failing and scorer.gauge is not None,
+            warmth.waste + waste.total if waste else warmth.waste,
+            -spread if scorer.gauge else 0,
+            -total,
+            waste.free if waste else 0,
         )
 
     def _choose(self, entries: Sequence[_Entry]) -> _Entry | None:
         """Score and rank nodes, and return the best. None: an estimate was wrong, so call this again."""
-        attempt, table, stated_spread = (
-            self._attempt,
-            self._table(entries),
-            not self._scorer.spreads_by_default,
-        )
+        attempt, table = self._attempt, self._table(entries)
+        stated_spread = not self._scorer.spreads_by_default
         stated = packing.stated(table, stated_spread=stated_spread)
         totals = list(map(sum, zip(*table.values(), strict=True)))
         spread = table.get("PodTopologySpread") or [0] * len(entries)
         enough = stated[totals.index(max(totals))] if self._by_total else max(stated)
         for index, entry in enumerate(entries):
-            entry.scores = max(enough - stated[index], 0), spread[index], totals[index]
+            entry.scores, entry.crowds = (enough - stated[index], spread[index], totals[index]), False
             entry.rank = self._rank(entry)
         if not attempt.state.options.packing or not (self._spreads or self._by_total):
             return self._best(entries)
-        leader = self._best(entries, attrgetter("total_score") if self._by_total else if_locks_were_free)
+        leader = self._best(entries, attrgetter("rank.total_score") if self._by_total else _SPREAD_FIRST)
         if leader is None or leader.solution is None or not (leader.locks or attempt.pod_claims.preferred):
             return leader
         if self._spreads and not leader.needed and packing.keeps_reserve(attempt, leader.solution):
@@ -178,24 +182,24 @@ class Contest:
                     entry.needed |= static_reason(pending, entry.node) is None
                 return self._choose(entries)
             rivals = packing.rivals(table, entries.index(leader), stated_spread=stated_spread, reserve=True)
-            for index in set(range(len(entries))) - rivals:
-                entries[index].rank = entries[index].rank._replace(crowds_replicas=True)
-        return self._best(entries)
+            for index, entry in enumerate(entries):
+                entry.crowds = index not in rivals
+        return self._best([entry for entry in entries if not entry.crowds])
 
-    def _best(self, entries: Sequence[_Entry], key: Callable[[Rank], Any] | None = None) -> _Entry | None:
+    def _best(self, entries: Sequence[_Entry], key: Callable[[_Entry], Any] = _RANK) -> _Entry | None:
         """Search the devices of the first node in rank order, until a node is still first after its search.
 
         ``key`` replaces that order. Returns None if a search shows that the nodes must be scored again.
         """
-        by_rank = attrgetter("rank") if key is None else lambda entry: key(entry.rank)
         while True:
-            first = min(entries, key=by_rank).rank[BEFORE_WASTE]
-            tied = [entry for entry in entries if entry.rank[BEFORE_WASTE] == first]
+            order = sorted(entries, key=key)
+            first, alike = next(groupby(order, lambda entry: entry.rank[BEFORE_WASTE]))
+            tied = list(alike)
             for entry in tied if len(tied) > 1 else ():
                 if entry.waste is None and self._scorer.gauge is not None:
                     entry.waste = self._scorer.gauge.waste(entry.node, entry.ways)
                     entry.rank = self._rank(entry)
-            best = self._confirm(sorted(entries, key=by_rank))
+            best = self._confirm(sorted(tied, key=lambda e: (e.rank, e.node.meta.name)) + order[len(tied) :])
             if best is None or best.rank[BEFORE_WASTE] <= first:
                 return best
             self._compared += 1
@@ -215,27 +219,17 @@ class Contest:
 
     def _estimate(self, node: Node) -> _Entry:
         """Estimate the best devices that a node may give the pod, from the device index alone."""
-        name, claims, ways, choices = (
-            node.meta.name,
-            self._attempt.pod_claims,
-            self._first_ways,
-            self._settled,
-        )
-        if any(self._listed):
-            ways = []
-            for listed, request, own in zip(
-                self._listed, claims.alternatives, self._choice.supplies, strict=True
-            ):
-                index = next((i for i, one in enumerate(own) if name in one.packed or name in one.open), 0)
-                ways.append((request[index], own[index]))
-                choices += (index,) if listed else ()
-        clean = {own.lock: own.devices for _, own in ways if name not in own.packed}
-        locks = sum(clean.values()) - clean.get(frozenset(), 0)  # a request without keys locks nothing
+        name, ways, choices = node.meta.name, self._first_ways, self._settled
+        if self._listed:
+            indexes = [_first_way(request, name) for request in self._choice.supplies]
+            ways = [request[index] for request, index in zip(self._choice.supplies, indexes, strict=True)]
+            choices += tuple(indexes[request] for request in self._listed)
+        clean = {way.lock: way.devices if way.lock else 0 for way in ways if name not in way.packed}
         agreement = 0
         # Several requests can also agree with each other, on any node.
-        if claims.preferred and (len(ways) > 1 or name in ways[0][1].liked):
-            agreement = preference.FULL * sum(own.preferred_keys * own.devices for _, own in ways)
-        return _Entry(node, ways, choices + self._hoped, bool(clean), locks, agreement)
+        if self._attempt.pod_claims.preferred and (len(ways) > 1 or name in ways[0].liked):
+            agreement = preference.FULL * sum(way.preferred_keys * way.devices for way in ways)
+        return _Entry(node, ways, choices + self._hoped, bool(clean), sum(clean.values()), agreement)
 
     def _search(self, entry: _Entry) -> bool:
         """Replace a node's estimates by the result of a device search. False: score all nodes again."""
@@ -245,7 +239,7 @@ class Contest:
             return False
         if (entry.locks, entry.agreement) != (solution.new_locks, solution.agreement):
             entry.locks, entry.agreement = solution.new_locks, solution.agreement
-            entry.rank = self._rank(entry)._replace(crowds_replicas=entry.rank.crowds_replicas)
+            entry.rank = self._rank(entry)
         if estimated := entry.choices:
             entry.choices = self._choices_at(entry.node, solution)
         if self._warmth is not None and self._corrected < MAX_COMPARED:
@@ -285,6 +279,10 @@ class Contest:
         for claim in self._attempt.pod_claims.allocated:
             if allocation := self._attempt.state.allocation_of(claim):
                 yield from _indexes(claim, {result.request for result in allocation.results})
+
+
+def _first_way(ways: Sequence[Supply], node: str) -> int:
+    return next((index for index, way in enumerate(ways) if node in way.packed or node in way.open), 0)
 
 
 def _choices(claims: Sequence[Claim], solution: Solution) -> Iterator[int]:

@@ -42,12 +42,8 @@ class Rank(NamedTuple):
 
 BEFORE_WASTE: Final = slice(Rank._fields.index("waste"))
 """The cheap fields of a `Rank`. Waste is estimated only for nodes that tie in all of them."""
+SPREAD_FIRST: Final = "pod_preferences", "needed_by_pending_pod", "cold_starts", "early_spread", "new_locks"
+"""The fields that find the best node for spreading a replica, even if it needs an extra device there.
 
-
-def if_locks_were_free(rank: Rank) -> tuple[object, ...]:
-    """Return the sort key that finds the best node for spreading a replica, even if it needs an extra device.
-
-    If the replica may take that device, nodes with a lower spreading score get `Rank.crowds_replicas`.
-    """
-    spreading = rank.pod_preferences, rank.needed_by_pending_pod, rank.cold_starts, rank.early_spread
-    return spreading, rank.new_locks, rank
+If the replica may take that device, nodes with a lower spreading score get `Rank.crowds_replicas`.
+"""

@@ -14,7 +14,7 @@ If no node of the sample has the devices, the other nodes follow in batches.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, filterfalse, groupby, islice
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -26,7 +26,6 @@ from sharing_affinity.engine.placement.candidates.node_order import Choice, Supp
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.scores import Scorer
-from sharing_affinity.engine.state.scarcity import Pressures
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 from sharing_affinity.nodes.fit import untolerated
 from sharing_affinity.nodes.scores import matched_weight, pull
@@ -54,6 +53,9 @@ class Area(NamedTuple):
     domains: tuple[tuple[str, str], ...]
 
 
+_Members = list[tuple[Area, Sequence[str]]]
+
+
 class _Areas(NamedTuple):
     terms: tuple[tuple[int, Term], ...]
     keys: tuple[str, ...]
@@ -70,6 +72,8 @@ class Sample:
         self._attempt, self._scorer, self._choice = attempt, scorer, choice
         self._state, self._pod = attempt.state, attempt.pod
         self._seen: set[str] = set()
+        self._tainted = [self._state.surroundings.shunned]
+        self._avoided: list[Collection[str]] = [*self._tainted]
         # To fill few nodes, all pods have to look at the same ones.
         self._start = 0 if self._state.options.most_allocated else crc32(self._pod.meta.name.encode())
 
@@ -96,7 +100,7 @@ class Sample:
             names = filterfalse(self._is_shunned, names)
         if gauge is not None and not small and (batch := self._take(names, 1, patience)):
             # A pod that strands nothing on the fullest device needs no second choice.
-            modest = gauge.is_modest(batch[0], self._attempt.pod_claims.alternatives[0][0])
+            modest = gauge.is_modest(batch[0], supply.way)
             yield batch if modest else batch + self._take(names, _SOME)
         while batch := self._take(names, ALL_NODES if small and gauge is None else _PLAIN, patience):
             yield batch
@@ -137,15 +141,13 @@ class Sample:
 
     def _draw(self) -> list[Node]:
         scorer = self._scorer
-        requests = chain.from_iterable(self._attempt.pod_claims.alternatives)
-        ways = islice(zip(requests, chain.from_iterable(self._choice.supplies), strict=True), _LISTS)
-        tiers = [(tier, way, own) for way, own in ways for tier in (own.liked, own.packed, own.open) if tier]
+        ways = islice(chain.from_iterable(self._choice.supplies), _LISTS)
+        tiers = [(tier, own.way, own) for own in ways for tier in (own.liked, own.packed, own.open) if tier]
         company = [a.nodes for a in scorer.attractions if a.weight > 0 and a.key == HOSTNAME]
         company += [counted.pods.by_node for counted in self._attempt.neighbours.wanted]
         liked = [sorted(sorted(counts), key=counts.__getitem__, reverse=True) for counts in company[:_LISTS]]
-        avoided: list[Collection[str]] = [self._state.surroundings.shunned]
-        avoided += [a.nodes for a in scorer.attractions if a.weight < 0]
-        avoided += [counted.pods.by_node for _, counted in scorer.spread]
+        self._avoided += [a.nodes for a in scorer.attractions if a.weight < 0]
+        self._avoided += [counted.pods.by_node for _, counted in scorer.spread]
         areas = self._areas() if scorer.has_preferences or self._pod.spread else []
         found: list[Node] = []
         joins = False
@@ -157,21 +159,21 @@ class Sample:
             if scorer.gauge is not None and tier is supply.open:
                 in_use = self._in_use(way)
                 if not (areas and joins):  # otherwise a clean device wins only by its area
-                    some = self._take(tier.kept(in_use, avoided[:1]), _PLAIN)
-                    found += self._whole(tier, way, avoided[:1])
+                    some = self._take(tier.kept(in_use, self._tainted), _PLAIN)
+                    found += self._whole(tier, way)
                     if scorer.gauge.pressures:
-                        found += self._least_scarce(tier, way, scorer.gauge.pressures, in_use, avoided[:1])
+                        found += self._least_scarce(tier, way, in_use)
             elif scorer.gauge is not None:
-                some = self._take(tier.kept(tier.tightest(self._start), avoided[:1]), _SOME)
+                some = self._take(tier.kept(tier.tightest(self._start), self._tainted), _SOME)
                 joins = bool(some) and len(self._choice.supplies) == 1
             found += some
             if areas:
                 # With a gauge, the sample has the likely winners already.
                 each = _SOME if scorer.gauge is None else 1 if joins and in_use else 2
-                found += self._from_areas(tier, areas, avoided, in_use, each)
+                found += self._from_areas(tier, areas, in_use, each)
             elif len(some) < 2:
                 wanted = max(_SOME, _PLAIN // len(tiers))
-                calm = self._take(tier.names(self._start, avoided), wanted)
+                calm = self._take(tier.names(self._start, self._avoided), wanted)
                 found += calm or self._take(tier.names(self._start), wanted)
         return found
 
@@ -182,38 +184,31 @@ class Sample:
             found += fill.some_in_use(driver, way.spec.count, self._start, _IN_USE)
         return found
 
-    def _whole(self, tier: Tier, way: Alternative, avoided: Sequence[Collection[str]]) -> list[Node]:
+    def _whole(self, tier: Tier, way: Alternative) -> list[Node]:
         """A whole node of each of the types that are used least."""
         fill, found = self._state.fill, list[Node]()
         shares = {one: share for driver in _drivers(way) for one, share in fill.whole_shares(driver).items()}
         types = sorted([one for one in shares if one.devices >= way.spec.count])
         for one in sorted(types, key=shares.__getitem__, reverse=True)[:_TYPES]:
             names = islice(rotated(fill.whole[one], self._start), _PLAIN)
-            found += self._take(tier.kept(names, avoided), 1, _SOME)
+            found += self._take(tier.kept(names, self._tainted), 1, _SOME)
             if len(found) == _PLAIN:
                 break
         return found
 
-    def _least_scarce(
-        self,
-        tier: Tier,
-        way: Alternative,
-        pressures: Mapping[str, Pressures],
-        in_use: Sequence[str],
-        avoided: Sequence[Collection[str]],
-    ) -> list[Node]:
+    def _least_scarce(self, tier: Tier, way: Alternative, in_use: Sequence[str]) -> list[Node]:
         """Some nodes of the models with the least pressure, which may be a small part of the cluster."""
         found: list[Node] = []
-        for own in filter(None, map(pressures.get, _drivers(way))):
-            found += self._take(tier.kept(sorted(in_use, key=own.on), avoided), 2, _SOME)
+        for own in filter(None, map(self._state.scarcity.pressures().get, _drivers(way))):
+            found += self._take(tier.kept(sorted(in_use, key=own.on), self._tainted), 2, _SOME)
             for model in own.least()[:_LISTS]:
                 names = islice(rotated(model.names, self._start), _PLAIN)
-                if some := self._take(tier.kept(names, avoided), 1, _SOME):
+                if some := self._take(tier.kept(names, self._tainted), 1, _SOME):
                     found += some
                     break
         return found
 
-    def _areas(self) -> list[tuple[Area, Sequence[str]]]:
+    def _areas(self) -> _Members:
         """The areas with their nodes, the most promising first."""
         scorer, neighbours = self._scorer, self._attempt.neighbours
         keys = {ZONE, *(a.key for a in scorer.attractions), *(c.topology.key for _, c in scorer.spread)}
@@ -230,23 +225,16 @@ class Sample:
             (a, groups[a]) for a in sorted(groups, key=promise) if not neighbours.is_full(dict(a.domains))
         ]
 
-    def _from_areas(
-        self,
-        tier: Tier,
-        areas: Sequence[tuple[Area, Sequence[str]]],
-        avoided: Sequence[Collection[str]],
-        in_use: Sequence[str],
-        each: int,
-    ) -> list[Node]:
+    def _from_areas(self, tier: Tier, areas: _Members, in_use: Sequence[str], each: int) -> list[Node]:
         found: list[Node] = []
         zones: list[str | None] = []
         for area, members in areas:
             zone = dict(area.domains).get(ZONE)
             if len(zones) >= _AREAS and (zone in zones or len(found) >= ALL_NODES):
                 continue
-            nodes = self._take(tier.kept(listed(in_use, members), avoided), 1) if in_use else []
+            nodes = self._take(tier.kept(listed(in_use, members), self._avoided), 1) if in_use else []
             if len(nodes) < each:
-                nodes += self._take(tier.among(members, self._start, avoided), each - len(nodes))
+                nodes += self._take(tier.among(members, self._start, self._avoided), each - len(nodes))
             nodes = nodes or self._take(tier.among(members, self._start), _SOME)
             if nodes:
                 found += nodes

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import chain, islice
+from itertools import islice
 from typing import Final
 
 from sharing_affinity.allocator import Solution
@@ -46,8 +46,6 @@ _PRESSURE_STEP: Final = 0.5
 """Device models count as equally scarce if their ratios of demand to supply differ by less than this."""
 _PATIENCE: Final = 100
 """Maximum number of nodes to filter from one index list, each time that nodes are added to the sample."""
-
-Ways = Sequence[tuple[Alternative, Supply]]
 NOTHING: Final = Rank()
 
 
@@ -63,9 +61,9 @@ def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
 
 def warmth_of(attempt: Attempt, supplies: Sequence[Sequence[Supply]]) -> Warmth | None:
     """Return the scorer for loaded settings, or None if they cannot affect the node of this pod."""
-    requests = chain.from_iterable(attempt.pod_claims.alternatives)
-    ways = zip(requests, chain.from_iterable(supplies), strict=True)
-    keeping = [(way, own) for way, own in ways if own.lock and way.matches[0].where.clean_settings]
+    keeping = [
+        own for ways in supplies for own in ways if own.lock and own.way.matches[0].where.clean_settings
+    ]
     return Warmth(attempt, keeping) if keeping and attempt.state.options.packing else None
 
 
@@ -75,18 +73,16 @@ class Warmth:
     ``ways`` are the device requests that match a driver with `keepsSetting`, with their candidate nodes.
     """
 
-    def __init__(self, attempt: Attempt, ways: Ways) -> None:
+    def __init__(self, attempt: Attempt, ways: Sequence[Supply]) -> None:
         self._attempt, self._state, self._ways = attempt, attempt.state, ways
-        self._settings = {
-            id(way): {(driver, setting_of(keys)) for driver, keys in own.lock} for way, own in ways
-        }
+        self._settings = {id(own.way): {(d, setting_of(keys)) for d, keys in own.lock} for own in ways}
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
         requests = attempt.pod_claims.alternatives
         self.size = sum(max(_devices(way) * (id(way) in self._settings) for way in own) for own in requests)
 
     @cached_property
     def _room(self) -> Room:
-        tallies = (one for way, _ in self._ways[:1] for one in way.matches[0].where.tallies.values())
+        tallies = self._ways[0].way.matches[0].where.tallies.values()
         return Room(self._attempt, self._drivers, self.size, sum(one.clean for one in tallies))
 
     # --- the nodes to look at ---
@@ -103,9 +99,9 @@ class Warmth:
     @cached_property
     def _lists(self) -> list[tuple[Iterator[str], Supply]]:
         found = []
-        for way, supply in self._ways:
-            index = way.matches[0].where.clean_settings
-            for driver, keys in sorted(self._settings[id(way)]):
+        for supply in self._ways:
+            index = supply.way.matches[0].where.clean_settings
+            for driver, keys in sorted(self._settings[id(supply.way)]):
                 found.append((self._nodes_of(index.warm(driver, keys)), supply))
                 if not self._room.short_for:
                     found.append((self._nodes_of(index.coldest(driver)), supply))
@@ -117,16 +113,16 @@ class Warmth:
 
     # --- their ranks ---
 
-    def estimate(self, node: Node, ways: Ways) -> Rank:
+    def estimate(self, node: Node, ways: Sequence[Supply]) -> Rank:
         """Rank a node by the best loaded settings that the pod could get there, without a device search."""
         warm: list[float] = []
         cold: list[float] = []
         taken: set[tuple[str, str]] = set()
         pools = self._state.pool_cache.node_pools(node)
-        for way, supply in ways:
-            if (settings := self._settings.get(id(way))) is None:
+        for supply in ways:
+            if (settings := self._settings.get(id(supply.way))) is None:
                 continue
-            known, spec, ranked = way.matches[0].where.places, way.spec, []
+            known, spec, ranked = supply.way.matches[0].where.places, supply.way.spec, []
             joins = (self.size > 1 or len(ways) > 1) and node.meta.name in supply.packed
             wanted = 0 if spec.mode == "All" else spec.count
             for one in pools:
@@ -185,7 +181,7 @@ class Warmth:
     def _pressures(self) -> list[tuple[Pressures, float]]:
         """List each driver's demand by device model, and the lowest demand for a model the pod accepts."""
         known = self._state.scarcity.pressures() if waste.counts(self._attempt) else {}
-        found, matching = [], [way.matches[0].where.nodes for way, _ in self._ways]
+        found, matching = [], [own.way.matches[0].where.nodes for own in self._ways]
         for pressures in filter(None, map(known.get, self._drivers)):
             names = (model.names[0] for model in pressures.least())
             first = next((name for name in names if any(name in nodes for nodes in matching)), "")

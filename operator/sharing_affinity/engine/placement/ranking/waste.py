@@ -58,9 +58,9 @@ def counts(attempt: Attempt) -> bool:
     return any(map(is_local, attempt.pod_claims.alternatives))
 
 
-def is_unlimited(way: Alternative, supply: Supply) -> bool:
+def is_unlimited(supply: Supply) -> bool:
     """Whether a request's devices have neither locks nor capacities, so that sharing one saves nothing."""
-    return not supply.lock and not any(total for matches in way.matches for total, _ in matches.where.alike)
+    return not supply.lock and not any(total for one in supply.way.matches for total, _ in one.where.alike)
 
 
 class Gauge:
@@ -74,7 +74,7 @@ class Gauge:
         self._costs: dict[NodeType, tuple[float, int]] = {}
         self.pressures = attempt.state.scarcity.pressures()
 
-    def waste(self, node: Node, ways: Sequence[tuple[Alternative, Supply]]) -> Waste:
+    def waste(self, node: Node, ways: Sequence[Supply]) -> Waste:
         """``ways`` has the alternative that each request gets on the node."""
         name = node.meta.name
         self._fill.refresh()
@@ -82,7 +82,8 @@ class Gauge:
             return Waste()
         amounts: dict[str, int] = {}
         rest = 0
-        for way, supply in ways:
+        for supply in ways:
+            way = supply.way
             if way.spec.admin or not way.matches or name not in (where := way.matches[0].where).stocks:
                 continue
             stock = where.stocks[name][0]
