@@ -27,8 +27,8 @@ class Fitting:
     _many: bool = field(default=False, init=False, compare=False)
 
     def __iter__(self) -> Iterator[str]:
-        few = self.few()
-        return filter(self.__contains__, self.nodes if few is None else few)
+        names = self.nodes.names if (few := self.few()) is None else few
+        return compress(names, map(self.nodes.has_room, names, repeat(self.wanted)))
 
     def few(self) -> list[str] | None:
         """The nodes that may have room, if they are a small part of a long list."""

@@ -160,6 +160,11 @@ class Contest:
             waste.free if waste else 0,
         )
 
+    def _with_ranks(self, entries: Sequence[_Entry]) -> Sequence[_Entry]:
+        for entry in entries:
+            entry.rank = self._rank(entry)
+        return entries
+
     def _choose(self, entries: Sequence[_Entry]) -> _Entry | None:
         """Score and rank nodes, and return the best. None: an estimate was wrong, so call this again."""
         attempt, table = self._attempt, self._table(entries)
@@ -170,10 +175,18 @@ class Contest:
         enough = stated[totals.index(max(totals))] if self._by_total else max(stated)
         for index, entry in enumerate(entries):
             entry.scores, entry.crowds = (enough - stated[index], spread[index], totals[index]), False
-            entry.rank = self._rank(entry)
-        if not attempt.state.options.packing or not (self._spreads or self._by_total):
-            return self._best(entries)
-        leader = self._best(entries, attrgetter("rank.total_score") if self._by_total else _SPREAD_FIRST)
+        if not attempt.state.options.packing:
+            return self._best(self._with_ranks(entries))
+        if not (self._spreads or self._by_total):
+            # Usually a node without new locks wins. Then the other nodes need no rank.
+            joining = [entry for entry in entries if not entry.locks and not entry.scores[0]]
+            if joining and not attempt.pod_claims.preferred:
+                best = self._best(self._with_ranks(joining))
+                if best is None or not best.locks:
+                    return best
+            return self._best(self._with_ranks(entries))
+        key = attrgetter("rank.total_score") if self._by_total else _SPREAD_FIRST
+        leader = self._best(self._with_ranks(entries), key)
         if leader is None or leader.solution is None or not (leader.locks or attempt.pod_claims.preferred):
             return leader
         if self._spreads and not leader.needed and packing.keeps_reserve(attempt, leader.solution):

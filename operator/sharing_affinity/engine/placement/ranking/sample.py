@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, filterfalse, groupby, islice
+from operator import attrgetter
 from typing import Final, NamedTuple
 from zlib import crc32
 
@@ -88,7 +89,7 @@ class Sample:
             if not small:
                 yield self._draw()
         for _, nodes in groupby(ordered(state, self._pod, choice, now), setbacks(state, self._pod, now)):
-            names = (node.name for node in nodes)
+            names = map(attrgetter("meta.name"), nodes)
             while batch := self._take(names, ALL_NODES, len(state.nodes)):
                 yield batch
 
