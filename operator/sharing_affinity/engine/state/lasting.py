@@ -50,10 +50,8 @@ class _Ends:
         return bool(others) and are_refused and not getattr(objects.views.get(workload), "min_ready", 0)
 
     def of_holders(self, device: DeviceId) -> Iterator[bool]:
-        state = self._state
-        for hold in state.ledger.occupancy(device).holds:
-            keys = state.pods_of_claim.get((hold.namespace, hold.claim), ())
-            yield all(self.of_pod(state.pods[key]) for key in keys)
+        for hold in self._state.ledger.occupancy(device).holds:
+            yield all(map(self.of_pod, self._state.users_of((hold.namespace, hold.claim))))
 
 
 def are_held_for_good(state: ClusterState, devices: Iterable[DeviceId]) -> bool:
@@ -99,10 +97,9 @@ def _may_open_elsewhere(state: ClusterState, ends: _Ends, diagnosis: Diagnosis, 
     judged = {verdict.node for verdict in diagnosis.nodes}
     keys = (key for node, keys in state.ending_on.items() if node not in judged for key in keys)
     pods = (pod for key in keys if (pod := state.pods[key]).claims)
-    for claim in (claim for pod in islice(pods, _SAMPLE) for claim in state.claims_of(pod)):
-        for device in state.ledger.devices_of(claim.meta.uid):
-            if hints.shrunk(device[0], state.ledger.occupancy(device).keys) in awaited:
-                return True
-            if hints.unlocked(device[0]) in awaited and all(ends.of_holders(device)):
-                return True
+    for device in (device for pod in islice(pods, _SAMPLE) for device in state.devices_of(pod)):
+        if hints.shrunk(device[0], state.ledger.occupancy(device).keys) in awaited:
+            return True
+        if hints.unlocked(device[0]) in awaited and all(ends.of_holders(device)):
+            return True
     return next(pods, None) is not None

@@ -40,12 +40,10 @@ def starts_no_pod(state: ClusterState, device: DeviceId, now: float) -> bool:
         claim = state.claims.get(key)
         if claim is None or claim.allocation is None:
             continue
-        if key not in state.pods_of_claim:
-            if claim.reserved_for and claim.record is None:
-                return False  # its consumer is not known, and may well run
-            continue
-        for user in state.pods_of_claim[key]:
-            if (pod := state.pods[user]).node_name:
+        if not (users := state.users_of(key)) and claim.reserved_for and claim.record is None:
+            return False  # its consumer is not known, and may well run
+        for pod in users:
+            if pod.node_name:
                 if pod.phase != "Pending":
                     return False
                 found = found or never_started(claim, pod, device, now, grace)

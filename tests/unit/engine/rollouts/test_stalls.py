@@ -21,7 +21,6 @@ from harness.rollouts import (
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.api.replicas import DELETION_COST
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
-from sharing_affinity.engine.state.what_if import WhatIf
 
 
 def test_the_message_names_the_workload_and_gives_no_other_advice():
@@ -235,5 +234,5 @@ def test_a_rehearsed_pod_spreads_although_the_cluster_does_not_know_it():
     w.land("web", replica=True)
     state = w.engine._state
     waiter = state.pods["default", w.pod("web", replica=True)]
-    with WhatIf(state) as world:
-        assert Rehearsal(w.engine._handle, world, waiter, w.now).arrive().node == "n002"
+    with Rehearsal(w.engine._handle, waiter, w.now) as rehearsal:
+        assert rehearsal.arrive().node == "n002"

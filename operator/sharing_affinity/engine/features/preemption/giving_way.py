@@ -106,8 +106,7 @@ class GivingWay(Feature):
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         with suppress(NotReady):  # the pod has its next turn when its cool-down could end
             if self._cool_downs.keep_place(pod, now):
-                if pod.key in self.by_pod:
-                    self._end(self.by_pod[pod.key])
+                self._end(pod.key)
                 return refusal
         if self._state.revocable.may_exist(now) and not (pod.group or pod.node_name):
             self._offer(pod)
@@ -200,12 +199,11 @@ class GivingWay(Feature):
         return evicted
 
     def _begin(self, pod: Pod, option: Option | None, holders: Sequence[Holder], now: float) -> None:
-        state = self._state
-        held = [(one.claim, state.ledger.devices_of(one.claim.meta.uid)) for one in holders]
+        held = [(one.claim, self._state.ledger.devices_of(one.claim.meta.uid)) for one in holders]
         self.by_pod[pod.key] = precedence = Precedence(pod, option, held, now + durations.GIVING_WAY_DEADLINE)
         self._later.pop(pod.key, None)
-        state.reservations.add(precedence)
-        state.revocable.cancel_writes(claim for claim, _ in held)
+        self._state.reservations.add(precedence)
+        self._state.revocable.cancel_writes(claim for claim, _ in held)
 
     def releases(self, now: float) -> list[Release]:
         """List the claims to deallocate. Each request is repeated until the watch shows its effect."""
@@ -235,9 +233,9 @@ class GivingWay(Feature):
             # The lost write of a withdrawn allocation is settled in a moment.
             can_go = [claim for claim in claims if claim.allocation is not None]
             if len(unbound.yielding(state, can_go, one.waiter)) < len(can_go) or not (claims or one.devices):
-                self._end(one, retry_at=now)
+                self._end(key, retry_at=now)
             elif now >= one.deadline or (one.is_free and answer and answer.reason is Reason.NO_NODE):
-                self._end(one, retry_at=self._fail(key, now))
+                self._end(key, retry_at=self._fail(key, now))
             elif not claims and not one.is_free:
                 one.is_free = True
                 state.activate(key)  # without a back-off
@@ -250,18 +248,18 @@ class GivingWay(Feature):
     def _fail(self, key: PodKey, now: float) -> float:
         return self._backoff.begin(key, durations.INITIAL_GIVING_WAY_BACKOFF, DOUBLINGS, now)
 
-    def _end(self, precedence: Precedence, retry_at: float | None = None) -> None:
-        state, key = self._state, precedence.waiter.key
-        state.reservations.remove(self.by_pod.pop(key))
-        state.note(Changes(state.freed(precedence.devices)))
+    def _end(self, key: PodKey, retry_at: float | None = None) -> None:
+        if (precedence := self.by_pod.pop(key, None)) is None:
+            return
+        self._state.reservations.remove(precedence)
+        self._state.note(Changes(self._state.freed(precedence.devices)))
         self._later |= {other: -inf for other, due in self._later.items() if due == inf}
         if retry_at is not None and precedence.devices:
             self._later[key] = retry_at
 
     def assumed(self, pod: Pod, now: float) -> None:
         self._cool_downs.release(pod.key)
-        if pod.key in self.by_pod:
-            self._end(self.by_pod[pod.key])
+        self._end(pod.key)
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if before is None or not (self.by_pod or self._backoff or self._later):
@@ -269,15 +267,14 @@ class GivingWay(Feature):
         is_same = pod is not None and pod.meta.uid == before.meta.uid
         if pod is not None and is_same and not (pod.node_name or pod.meta.deleting or pod.finished):
             return
-        if before.key in self.by_pod:
-            self._end(self.by_pod[before.key])
+        self._end(before.key)
         self._backoff.pop(before.key, None)
         self._later.pop(before.key, None)
 
     def new_leader(self, now: float) -> None:
         self._cool_downs.follow(now)
-        for precedence in list(self.by_pod.values()):
-            self._end(precedence)
+        for key in list(self.by_pod):
+            self._end(key)
 
     def is_busy(self) -> bool:
         return bool(self._order or self.by_pod or self._later)

@@ -96,11 +96,8 @@ class Plan(Reservation):
     """The victims that have an Event."""
 
     def __post_init__(self) -> None:
-        self.pod, self.owner, self.priority = (
-            self.waiter.key,
-            Ref("Pod", *self.waiter.key),
-            self.waiter.priority,
-        )
+        self.pod, self.priority = self.waiter.key, self.waiter.priority
+        self.owner = Ref("Pod", *self.pod)
         self.devices, self.victims = self.content.devices, frozenset(self.content.victims)
         self.node, self.keeps_counters = self.content.node if self.victims else "", bool(self.victims)
 

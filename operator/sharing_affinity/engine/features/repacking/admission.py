@@ -94,32 +94,29 @@ class RepackAdmission(Admission):
 
     def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
         repacks = self.may_disrupt(attempt.pod, attempt.now) and len(self.plans.active) < REPACKINGS
-        option, coming = self._repacking(attempt, planner.scope.searches) if repacks else (None, False)
+        option, coming = self._repacking(attempt, planner) if repacks else (None, False)
         return option or super()._option(attempt, planner, closes, evicts=not coming)
 
-    def _repacking(
-        self, attempt: Attempt, searches: dict[str, Progress] | None
-    ) -> tuple[Option | None, bool]:
+    def _repacking(self, attempt: Attempt, planner: Planner) -> tuple[Option | None, bool]:
         """Find the best moves, and whether the pod's room is coming without them."""
-        now, began = attempt.now, self._began[attempt.pod.key]
+        now, began, searches = attempt.now, self._began[attempt.pod.key], planner.scope.searches
         repacker = Repacker(self.plans, now, began - durations.WORKLOAD_READ_FRESH)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
         self._offset += 0 if searches else NODES
         scope = self.scope(now, NODES, searches)
         if len(survey) <= NODES // 4:  # all are tried, so let the same one win as in a simulation
             scope = scope._replace(offset=0)
-        planner = RepackPlanner(self.plans, attempt, scope)
         try:
-            option = planner.to_repack(repacker, survey)
+            option = RepackPlanner(self.plans, attempt, scope).to_repack(repacker, survey)
             coming = option is not None and is_room_coming(self._state, attempt, repacker.workloads, now)
         except UnfinishedError:
-            self._await_reads(repacker, now < began + durations.REPACK_READ_LIMIT)
+            self._await_reads(repacker, now - began)
             raise
-        self._await_reads(repacker, now < began + durations.REPACK_READ_LIMIT)
+        self._await_reads(repacker, now - began)
         return None if coming else option, coming
 
-    def _await_reads(self, repacker: Repacker, has_time: bool) -> None:
-        if repacker.workloads.awaited and has_time:
+    def _await_reads(self, repacker: Repacker, waited: float) -> None:
+        if repacker.workloads.awaited and waited < durations.REPACK_READ_LIMIT:
             raise _UnreadError
 
     def _recent_survey(self, pod: Pod, repacker: Repacker, now: float) -> Survey:
@@ -127,9 +124,8 @@ class RepackAdmission(Admission):
         at, revision, survey = self._survey
         exact = super().may_escalate(pod, now)  # nobody is evicted because a survey is outdated
         unchanged = now == at and revision == self.plans.revision
-        if pod.key in self._surveyed or (
-            not exact and (unchanged or at < now < at + durations.REPACK_SURVEY_REUSE)
-        ):
+        is_recent = unchanged or at < now < at + durations.REPACK_SURVEY_REUSE
+        if pod.key in self._surveyed or (not exact and is_recent):
             return survey
         new = coarser(repacker.survey_steps(), SURVEY_STEP), self.plans.revision, {pod.key, *self._queued}
         (steps, revision, pods), self._surveying = self._surveying or new, None  # also after an error

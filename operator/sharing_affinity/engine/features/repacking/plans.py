@@ -97,9 +97,7 @@ class RepackPlan(Plan):
 
     def has_devices(self) -> bool:
         """Check whether the waiter holds one of the devices."""
-        claims = {(self.waiter.meta.namespace, entry.claim) for entry in self.waiter.claims}
-        holds = (hold for device in self.devices for hold in self.plans.state.ledger.occupancy(device).holds)
-        return any((hold.namespace, hold.claim) in claims for hold in holds)
+        return any(device in self.devices for device in self.plans.state.devices_of(self.waiter))
 
     def owes(self) -> bool:
         return self.content.has_failed or (

@@ -53,8 +53,8 @@ def rivals_of(
     equal = equal_pending_pods(state, without={rollout.workload for rollout in rollouts})
 
     def fits(pod: Pod) -> bool:
-        with state.what_if() as world:
-            return Rehearsal(state, world, pod, now).arrive(patient=True) is not None
+        with Rehearsal(state, pod, now) as rehearsal:
+            return rehearsal.arrive(patient=True) is not None
 
     def node_for(pod: Pod) -> Node | None:
         unpinned = replace(pod, node_affinity=None) if pod.controller.startswith("DaemonSet/") else pod
@@ -69,8 +69,7 @@ def need_on(state: Handle, pod: Pod, node: Node, copies: int, now: float) -> Nee
     """Place copies of a pod on the emptied node, as if it did not have to spread."""
     used: set[DeviceId] = set()
     counts, values = list[int](), frozenset[Hashable]()
-    with state.what_if() as world:
-        rehearsal = Rehearsal(state, world, replace(pod, spread=()), now)
+    with Rehearsal(state, replace(pod, spread=()), now) as rehearsal:
         rehearsal.limit(None)
         rehearsal.clean(node, of_pods=True)
         while len(counts) < copies and (move := rehearsal.arrive(node)):
@@ -171,8 +170,7 @@ def higher_limits(
 def are_there(state: Handle, pod: Pod, devices: int, now: float) -> bool:
     """Whether copies of a pod would find so many clean devices, if it had no limit."""
     before = set(state.ledger.devices())
-    with state.what_if() as world:
-        rehearsal = Rehearsal(state, world, pod, now)
+    with Rehearsal(state, pod, now) as rehearsal:
         rehearsal.limit(None)
         rehearsal.closed |= before
         while len(rehearsal.closed) < len(before) + devices:

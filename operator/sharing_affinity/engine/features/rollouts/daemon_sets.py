@@ -73,8 +73,7 @@ class DaemonSetRemedies:
 
     @contextmanager
     def _rehearsal(self, leaving: Pod | None) -> Iterator[Rehearsal]:
-        with self._state.what_if() as world:
-            rehearsal = Rehearsal(self._state, world, self._waiter, self._now)
+        with Rehearsal(self._state, self._waiter, self._now) as rehearsal:
             rehearsal.leave((*self._rollout.ending, *filter(None, [leaving])))
             yield rehearsal
 

@@ -164,8 +164,7 @@ class Play:
     @contextmanager
     def rehearsal(self) -> Iterator[Rehearsal]:
         first, *others = (one.waiters[0] for one in self._all)
-        with self._state.what_if() as world:
-            rehearsal = Rehearsal(self._state, world, first, self._now, others)
+        with Rehearsal(self._state, first, self._now, others) as rehearsal:
             rehearsal.closed.update(self.closed)
             rehearsal.leave(pod for one in self._all for pod in one.ending)
             yield rehearsal

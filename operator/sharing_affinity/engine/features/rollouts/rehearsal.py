@@ -27,7 +27,6 @@ from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.relocation import Move, Mover
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId, Hold
@@ -37,16 +36,14 @@ STEP: Final = 40
 
 
 class Rehearsal:
-    """All changes are made in ``world``. Methods raise `Abort`, `NodeError` and `NotReady`.
+    """Its ``with`` block undoes all changes. Methods raise `Abort`, `NodeError` and `NotReady`.
 
     New pods are like ``waiter``, unless a method is given another pod. ``others`` names those in advance.
     """
 
-    def __init__(
-        self, state: Handle, world: WhatIf, waiter: Pod, now: float, others: Sequence[Pod] = ()
-    ) -> None:
-        self._state, self._world, self._waiter = state, world, waiter
-        self._relocation = state.relocation(world, now, state.soon(now))
+    def __init__(self, state: Handle, waiter: Pod, now: float, others: Sequence[Pod] = ()) -> None:
+        self._state, self._world, self._waiter = state, state.what_if(), waiter
+        self._relocation = state.relocation(self._world, now, state.soon(now))
         self._waiters, self._now = (waiter, *others), now
         self._claims = {pod.key: state.open_claims(pod) for pod in self._waiters}
         self._left: set[PodKey] = set()
@@ -73,8 +70,14 @@ class Rehearsal:
         """The changes by node."""
         self._undone: dict[str, None] = {}
         self._left_in_step: float = STEP
+
+    def __enter__(self) -> Rehearsal:
         for pod in self._waiters:
-            world.count(pod, "")
+            self._world.count(pod, "")
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._world.undo()
 
     def shares_claim(self, like: Pod) -> bool:
         """Check whether all new pods use one claim. Then the first one settles it."""
@@ -181,7 +184,7 @@ class Rehearsal:
         if uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
             uncordoned.nodes.update(uncordoned.left(self._state, like, move.node, ()).nodes)
         holds = {claim.meta.uid: self._state.ledger.holds_of(claim.meta.uid) for claim in mover.claims}
-        self._note(move.node, partial(_put, self._world, attempt.pod, move.node, holds))
+        self._note(move.node, partial(self._put, attempt.pod, move.node, holds))
         return move
 
     def replace(self, rollout: Rollout) -> Steps[bool]:
@@ -324,8 +327,7 @@ class Rehearsal:
         pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
         return Mover(pod, tuple(claims))
 
-
-def _put(world: WhatIf, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
-    world.count(pod, node)
-    for uid, held in holds.items():
-        world.hold(uid, held)
+    def _put(self, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
+        self._world.count(pod, node)
+        for uid, held in holds.items():
+            self._world.hold(uid, held)

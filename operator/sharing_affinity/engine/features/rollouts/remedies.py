@@ -150,8 +150,7 @@ class Remedies:
     @cached_property
     def _models(self) -> list[Node]:
         """The nodes that new pods could use if they were empty, those of the old pods first."""
-        with self._state.what_if() as world:
-            rehearsal = Rehearsal(self._state, world, self._waiter, self._now)
+        with Rehearsal(self._state, self._waiter, self._now) as rehearsal:
             matching = rehearsal.matching_nodes()
             used = (pod.node_name for pod in self._own.old if pod.node_name in matching)
             return rehearsal.may_use((*used, *sorted(matching)))
@@ -224,8 +223,7 @@ class Remedies:
         """Check whether a pending pod of higher priority could take the devices of the old pods."""
         lowest = min(one.waiters[0].priority for one in rollouts)
         higher = [pods[0] for pods in equal_pending_pods(self._state) if pods[0].priority > lowest]
-        with self._state.what_if() as world:
-            rehearsal = Rehearsal(self._state, world, self._waiter, self._now, higher)
+        with Rehearsal(self._state, self._waiter, self._now, higher) as rehearsal:
             # The member of a gang may fit alone, and still wait.
             served = yield from rehearsal.served(pod for pod in higher if not pod.group)
             waiting = [pod for pod in higher if pod not in served]

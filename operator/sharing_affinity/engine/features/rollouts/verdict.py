@@ -7,8 +7,8 @@ still go on. A rollout of which the rules are not known can go on. No feature ma
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Hashable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
 from math import inf
@@ -105,11 +105,9 @@ class Verdict:
             advised.until = self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.played
         return advised.finding
 
-    @contextmanager
-    def _rehearsal(self, rollouts: Iterable[Rollout]) -> Iterator[Rehearsal]:
+    def _rehearsal(self, rollouts: Iterable[Rollout]) -> Rehearsal:
         others = [waiter for rollout in rollouts for waiter in rollout.waiters[:1]]
-        with self._state.what_if() as world:
-            yield Rehearsal(self._state, world, self._waiters[0], self._now, others)
+        return Rehearsal(self._state, self._waiters[0], self._now, others)
 
     # --- what is under way ---
 
@@ -127,8 +125,7 @@ class Verdict:
         waiting = [self._waiters[0]]
         while left and waiting:
             namespaces = {pod.meta.namespace for pod in waiting}  # for their lock limits
-            with self._state.what_if() as world:
-                rehearsal = Rehearsal(self._state, world, waiting[0], self._now, waiting[1:])
+            with Rehearsal(self._state, waiting[0], self._now, waiting[1:]) as rehearsal:
                 nodes = rehearsal.matching_nodes()
             near = [one for one, used in left.items() if one.namespace in namespaces or used & nodes]
             self._courses.read(near)
