@@ -502,6 +502,8 @@ def _starting_since(status: Reader) -> float | None:
     The kubelet prepares all devices before it runs an init container. A sidecar keeps running, so it is at
     work only until it is ready or the pod is initialized.
     """
+    if not status.has("initContainerStatuses"):
+        return _bound_at(status)
     conditions = (one.data for one in status.each("conditions"))
     initialized = any(one.get("type") == "Initialized" and one.get("status") == "True" for one in conditions)
     times = [_bound_at(status)]
