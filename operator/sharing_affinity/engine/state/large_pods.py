@@ -27,7 +27,7 @@ _ENDED: Final = 16
 
 
 class LargePods:
-    """The pods with several devices, by DeviceClass and count. Changes are applied at the next read."""
+    """An index of the pods that request several devices. It is updated lazily, when it is read."""
 
     def __init__(self, pods: Mapping[PodKey, Pod], claims: Mapping[ClaimKey, Claim]) -> None:
         self._pods, self._claims = pods, claims
@@ -41,14 +41,17 @@ class LargePods:
         """By DeviceClass and device count, when the last pod with such a request finished or was deleted."""
 
     def changed(self, pods: Iterable[PodKey]) -> None:
-        """Mark pods to be checked again at the next read. Drop the index if it is no longer being read."""
+        """Note that these pods or their claims have changed, so their device requests are counted again.
+
+        If changes pile up because no scheduling cycle asks for large pods, stop tracking them.
+        """
         self._changed.update(pods)
         if len(self._changed) > 2 * len(self._pods):
             self.is_followed, self._changed, self._sizes, self._by_size = False, set(), {}, {}
             self.unbound.clear()
 
     def cluster_changed(self, *_: object) -> None:
-        """Mark the pending pods to be checked again, because a node or its devices have changed."""
+        """Note that a node or its devices have changed, so a pending pod may fit now, or no longer."""
         self._changed |= self.unbound
 
     def ends(self, pod: PodKey, now: float) -> None:
@@ -60,7 +63,10 @@ class LargePods:
             del self.ended[next(iter(self.ended))]
 
     def by_size(self, can_run: Callable[[Pod], bool]) -> Mapping[Size, Sequence[LargePod]]:
-        """Return the pods that ``can_run`` accepts, by DeviceClass and count, sorted by CPU request."""
+        """Group the pods that request several devices by DeviceClass and number of devices.
+
+        Each group is sorted by CPU request. ``can_run`` filters out the pods that no node could serve.
+        """
         changed = self._changed if self.is_followed else self._pods
         self.is_followed, self._changed = True, set()
         for key in sorted(changed):

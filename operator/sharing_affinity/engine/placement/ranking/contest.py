@@ -58,7 +58,7 @@ class Winner(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class _Entry:
-    """The inputs of one node's `Rank`. They are optimistic estimates until its devices are searched."""
+    """The inputs of one node's sort key. They are optimistic until the DRA allocator has run for it."""
 
     node: Node
     ways: Sequence[Supply]
@@ -166,7 +166,10 @@ class Contest:
         return entries
 
     def _choose(self, entries: Sequence[_Entry]) -> _Entry | None:
-        """Score and rank nodes, and return the best. None: an estimate was wrong, so call this again."""
+        """Score and sort nodes, and return the best one.
+
+        Returns None if the DRA allocator gives a node worse devices than estimated. Then call this again.
+        """
         attempt, table = self._attempt, self._table(entries)
         stated_spread = not self._scorer.spreads_by_default
         stated = packing.stated(table, stated_spread=stated_spread)
@@ -200,9 +203,9 @@ class Contest:
         return self._best([entry for entry in entries if not entry.crowds])
 
     def _best(self, entries: Sequence[_Entry], key: Callable[[_Entry], Any] = _RANK) -> _Entry | None:
-        """Search the devices of the first node in rank order, until a node is still first after its search.
+        """Run the DRA allocator for the best-ranked node, until a node is still best with its real devices.
 
-        ``key`` replaces that order. Returns None if a search shows that the nodes must be scored again.
+        ``key`` sorts the nodes. Returns None if a result changes the scores, so that all nodes need new ones.
         """
         while True:
             order = sorted(entries, key=key)
@@ -220,9 +223,10 @@ class Contest:
                 entries = [entry for entry in entries if entry.solution is not None]
 
     def _confirm(self, order: Sequence[_Entry]) -> _Entry | None:
-        """Search the devices of the first node, and return it. None: the nodes must be scored again.
+        """Run the DRA allocator for the best node in ``order``, and return it if its scores were right.
 
-        After each None, twice as many nodes are searched at once, which limits the rounds of scoring.
+        Otherwise return None. The next call then checks twice as many nodes, which limits the rounds of
+        scoring.
         """
         unsearched = [entry for entry in order if entry.solution is None] if order[0].solution is None else []
         if False in [self._search(entry) for entry in unsearched[: self._batch]]:
@@ -231,7 +235,7 @@ class Contest:
         return order[0]
 
     def _estimate(self, node: Node) -> _Entry:
-        """Estimate the best devices that a node may give the pod, from the device index alone."""
+        """Estimate the best devices that a node may give the pod, without running the DRA allocator."""
         name, ways, choices = node.meta.name, self._first_ways, self._settled
         if self._listed:
             indexes = [_first_way(request, name) for request in self._choice.supplies]
@@ -245,7 +249,7 @@ class Contest:
         return _Entry(node, ways, choices + self._hoped, bool(clean), sum(clean.values()), agreement)
 
     def _search(self, entry: _Entry) -> bool:
-        """Replace a node's estimates by the result of a device search. False: score all nodes again."""
+        """Run the DRA allocator for a node. Returns False if it fails, or changes the node's scores."""
         solution = entry.solution = self._attempt.search(entry.node)
         if solution is None:
             entry.failed, self._corrected = True, min(self._corrected + 1, MAX_COMPARED)
@@ -263,7 +267,10 @@ class Contest:
         return entry.choices == estimated
 
     def _with_warm(self, entries: list[_Entry], warmth: Warmth) -> list[_Entry]:
-        """Add nodes to a sample whose unused devices have the pod's setting loaded, or a rarely used one."""
+        """Add nodes to the sampled ones, if an unused device there still has the pod's setting loaded.
+
+        Also add nodes where the pod would replace a setting that is rarely needed.
+        """
         scorer, state, pod = self._scorer, self._attempt.state, self._attempt.pod
         if len(state.nodes) <= ALL_NODES or state.node_backoff.of(pod) or not any(e.locks for e in entries):
             return entries

@@ -62,7 +62,11 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
 
 
 def _looks_better(rank: Rank, score: NodeScore, winning: Rank, winner: NodeScore) -> bool:
-    """Check whether a losing node needs fewer settings loaded, or lost only for its scarce device model."""
+    """Check whether a user would expect a losing node to win.
+
+    That is so if more of its devices already have the pod's setting, or if it lost only because other pods
+    need its hardware model.
+    """
     extra = score.waste.scarce - winner.waste.scarce if score.waste and winner.waste else 0
     return score.cold < winner.cold or rank._replace(waste=rank.waste - extra) < winning
 

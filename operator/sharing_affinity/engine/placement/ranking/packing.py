@@ -50,7 +50,7 @@ def newly_locked(state: ClusterState, solution: Solution) -> Iterator[Chosen]:
 
 
 def keeps_reserve(attempt: Attempt, solution: Solution) -> bool:
-    """Check that the share --clean-reserve of each request's devices stays unused after an allocation."""
+    """Check that enough matching devices stay unused after an allocation: the fraction --clean-reserve."""
     state, locking = attempt.state, list(newly_locked(attempt.state, solution))
     taken = Counter(chosen.candidate.id[0] for chosen in locking)
     for chosen in locking:

@@ -45,7 +45,7 @@ class Room:
         """The device count of the largest pods that lack free nodes, or 0, and their CPU and memory."""
 
     def suits_largest(self, node: Node) -> bool:
-        """Check that a node's allocatable CPU and memory suffice for the largest pod that lacks nodes."""
+        """Check that a node has enough CPU and memory for the largest pod that nodes are kept free for."""
         cpu, memory = self._largest
         return node.allocatable.get("cpu", 0) >= cpu and node.allocatable.get("memory", 0) >= memory
 

@@ -50,7 +50,7 @@ NOTHING: Final = Rank()
 
 
 def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
-    """Count the unused devices of an allocation that have its setting loaded, and those that do not."""
+    """Count the idle devices that a pod gets: those with its setting still loaded, and the others."""
     are_warm = [
         state.last_settings.of(one.candidate.id).keys == setting_of(one.keys)
         for one in newly_locked(state, solution)
@@ -60,7 +60,7 @@ def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
 
 
 def warmth_of(attempt: Attempt, supplies: Sequence[Sequence[Supply]]) -> Warmth | None:
-    """Return the scorer for loaded settings, or None if they cannot affect the node of this pod."""
+    """Return the scorer that prefers idle devices with the pod's setting still loaded, if it applies."""
     keeping = [
         own for ways in supplies for own in ways if own.lock and own.way.matches[0].where.clean_settings
     ]
@@ -88,7 +88,11 @@ class Warmth:
     # --- the nodes to look at ---
 
     def draw(self, each: int) -> Iterator[Node]:
-        """Yield more feasible nodes: ``each`` with the pod's setting loaded, and with the least used one."""
+        """Yield further feasible nodes to score in a large cluster.
+
+        ``each`` of them have the pod's setting loaded on an idle device. As many have an idle device whose
+        setting is rarely needed, and so is cheap to replace.
+        """
         nodes, fits = self._state.nodes, self._attempt.fits
         for names, supply in self._lists:
             known = (
@@ -114,7 +118,10 @@ class Warmth:
     # --- their ranks ---
 
     def estimate(self, node: Node, ways: Sequence[Supply]) -> Rank:
-        """Rank a node by the best loaded settings that the pod could get there, without a device search."""
+        """Score a node by how many devices would have to load the pod's setting, and what they would unload.
+
+        This is the best case, and does not run the DRA allocator.
+        """
         warm: list[float] = []
         cold: list[float] = []
         taken: set[tuple[str, str]] = set()
@@ -143,7 +150,7 @@ class Warmth:
         return self._rank(node, warm, cold)
 
     def found(self, node: Node, solution: Solution) -> Rank:
-        """Rank a node by the settings that are loaded on the devices which the search chose for the pod."""
+        """Score a node by how many of the devices that the DRA allocator chose must load the pod's setting."""
         warm: list[float] = []
         cold: list[float] = []
         for one in newly_locked(self._state, solution):
@@ -179,7 +186,10 @@ class Warmth:
 
     @cached_property
     def _pressures(self) -> list[tuple[Pressures, float]]:
-        """List each driver's demand by device model, and the lowest demand for a model the pod accepts."""
+        """For each driver, list the ratio of demand to supply of each hardware model, such as a GPU type.
+
+        Each comes with the lowest ratio among the models that this pod can use.
+        """
         known = self._state.scarcity.pressures() if waste.counts(self._attempt) else {}
         found, matching = [], [own.way.matches[0].where.nodes for own in self._ways]
         for pressures in filter(None, map(known.get, self._drivers)):
