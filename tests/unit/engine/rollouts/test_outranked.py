@@ -59,6 +59,18 @@ def test_the_new_pod_of_a_more_important_rollout_counts():
     assert recreate(1) in remedies(w, "api-new")
 
 
+@pytest.mark.parametrize(("subnet", "is_safe"), [("b", True), ("c", False)])
+def test_two_priorities_of_one_release_end_pods_only_for_the_same_setting(subnet, is_safe):
+    w = Rolling()
+    for name, priority in [("web", 0), ("api", 90)]:
+        w.declare("Deployment", name, replicas=1, strategy=rolling(1, 0))
+        assert w.replica(f"{name}-0", "a", priority)
+    assert not w.replica("web-new", "b")
+    assert not w.replica("api-new", subnet, 90)
+    assert ends_no_pod(w) != is_safe
+    assert any("maxUnavailable of Deployment api to 1" in one for one in remedies(w)) == is_safe
+
+
 def test_a_daemon_set_keeps_its_surge():
     w = Rolling()
     w.declare("DaemonSet", updateStrategy=rolling(1, 0))
