@@ -39,6 +39,15 @@ def test_the_replicas_follow_the_job(seconds, order, options):
     assert running(w) == NEW
 
 
+def test_a_standby_that_has_seen_the_old_pods_keeps_the_device():
+    w = recreated(mode="close")
+    w.wait(70)
+    w.engine.renew()
+    w.engine.resume_plans(w.now)
+    w.end("neighbour")
+    assert running(w) == NEW
+
+
 def test_a_job_that_outlasts_the_longest_reservation_leaves_the_device_to_the_queue():
     w = recreated()
     w.now += durations.MAX_RESTART_RESERVATION

@@ -232,11 +232,13 @@ class Restarts:
 
     def releasing(self, claim: Claim, now: float) -> None:
         """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
-        for device in self._state.ledger.devices_of(claim.meta.uid) if self.by_workload else ():
+        pods = self._state.users_of(claim.key)
+        is_awaited = self.by_workload and all(pod.ends_by_itself for pod in pods)
+        for device in self._state.ledger.devices_of(claim.meta.uid) if is_awaited else ():
             for kept in filter(KeptDevice.awaits_holders, _kept_on(self._table, device)):
                 kept.progress.until = max(kept.progress.until, now)
                 self._state.pending.advance(kept.waiting())
-        for pod in self._state.users_of(claim.key):
+        for pod in pods:
             self._leave(pod, [claim], now, now, is_release=True)
 
     def _heir_of(self, pod: Pod, claims: Collection[Claim], now: float, is_release: bool) -> Ref | None:
