@@ -290,9 +290,8 @@ class Engine:
 
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""
-        return tuple(
-            describe(self._handle, plan) for _, plan in sorted(self._preemption.plans.by_pod.items())
-        )
+        by_pod = self._preemption.plans.by_pod
+        return tuple(describe(self._handle, by_pod[key]) for key in sorted(by_pod))
 
     def reservations(self, now: float) -> tuple[Reserved, ...]:
         """The devices that are reserved, whole or in part, and for whom."""

@@ -106,9 +106,8 @@ class SchedulingCycle:
                 for feature in self._state.features:
                     common = feature.post_filter(self._state.pods[pod], common, now)
             hints = common.hints | lasting
-            parking = Parking(
-                like if shared else pod, hints, common, common.retry_at, not transient, back_off
-            )
+            key = like if shared else pod
+            parking = Parking(key, hints, common, common.retry_at, not transient, back_off)
         told, waiters = pending.park(pod, parking, now), self._state.reservations.by_waiter
         # A preemptor waits in the queue with equal pods, but has a message of its own.
         others = [key for key in told if key not in waiters]

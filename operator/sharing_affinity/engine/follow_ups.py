@@ -87,14 +87,10 @@ class FollowUps:
         state.node_backoff.allow(state.pods[step.namespace, step.name], node, now)
         state.pending.happened([hints.claim(*claim.key)])
 
-    def _claims(self, pod: Pod) -> list[Claim]:
-        found = (self._state.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims)
-        return [claim for claim in found if claim is not None]
-
     def _wakes(self) -> _Needed:
         state = self._state
         for pod in (state.pods[key] for key in state.asleep):
-            claims = self._claims(pod)
+            claims = state.claims_of(pod)
             if any(c.meta.uid in state.assumed for c in claims) or not any(c.record for c in claims):
                 continue
             # Only preemption can change the answer. Its victims may have come after the decision.
@@ -131,7 +127,7 @@ class FollowUps:
         state = self._state
         for key, version in state.node_backoff.told.items():
             pod = state.pods[key]
-            claims = self._claims(pod)
+            claims = state.claims_of(pod)
             cleared = state.node_backoff.cleared.get(claims[0].meta.uid) if claims else None
             if cleared is None or now >= cleared.until or not older(cleared.version, version):
                 continue

@@ -53,9 +53,8 @@ def _lock_limit(refusal: Unplaced | NotServed, group: str) -> Finding | None:
     for reason in refusal.diagnosis.counts() if isinstance(refusal, Unplaced) else ():
         if reason.cause is Cause.LOCK_LIMIT:
             names = dict(reason.names)
-            return reason.cause(
-                **{**names, "held": f"{names['held']} with the other pods of PodGroup {group}"}
-            )
+            names["held"] = f"{names['held']} with the other pods of PodGroup {group}"
+            return reason.cause(**names)
     return None
 
 

@@ -118,6 +118,7 @@ class DrainSearch:
         found: list[Drain] = []
         targets: set[DeviceId] = set()
         candidates = [(lock, device) for lock in at_once(state.loose_locks()) for device in lock.emptiable]
+        evaluate = partial(state.evaluations.run, 1000)
         with state.what_if() as played:
             for lock, device in sorted(candidates, key=lambda c: (len(c[1].occupancy.holds), c[1].id)):
                 if device.id in targets or not (movers := self._movers(lock, device)):
@@ -127,15 +128,12 @@ class DrainSearch:
                 if len(found) >= DRAINS or tried >= DEVICES or decisions >= DECISIONS:
                     return Drains(tuple(found), complete=False)
                 tried, decisions = tried + 1, decisions + len(movers)
-                if moves := at_once(until_ready(partial(self._try, device, movers, played), self._evaluate)):
+                if moves := at_once(until_ready(partial(self._try, device, movers, played), evaluate)):
                     found.append(Drain(device, tuple(Move(m.mover.pod.key, m.node) for m in moves)))
                     self._emptied.add(device.id)
                     self._jobs.add(device, moves)
                     targets.update(held for move in moves for held, _ in move.holds)
         return Drains(tuple(found), complete=True)
-
-    def _evaluate(self) -> None:
-        self._state.evaluations.run(1000)
 
     def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
         """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
@@ -191,9 +189,8 @@ class DrainSearch:
                 if not c.leaf.spec.admin and not ledger.occupancy(c.candidate.id).holds
             }
             spare -= len(new)
-            if spare < 0 or (device.id[0], device.occupancy.keys) in (
-                (d[0], keys) for d, keys in new.items()
-            ):
+            locks = ((d[0], keys) for d, keys in new.items())
+            if spare < 0 or (device.id[0], device.occupancy.keys) in locks:
                 return None
             moves.append(relocation.arrive(mover, attempt, winner))
         return moves

@@ -108,9 +108,8 @@ class Placer:
 
     def decide(self, key: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
         """See :meth:`Engine.decide`. The diagnosis covers ``detail`` nodes without room one by one."""
-        if (
-            key in self._state.large_pods.unbound
-        ):  # the event that woke it, such as a new volume, may let it run
+        # The event that woke a large pod, such as a new volume, may let it run.
+        if key in self._state.large_pods.unbound:
             self._state.large_pods.changed((key,))
         try:
             pod_claims = self.reader.open(key)
@@ -134,9 +133,8 @@ class Placer:
             pod_claims = self.reader.open(key)
             if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
                 view = self._make_way(pod_claims.pod, world, now)
-                return work(
-                    LiveAttempt(state, self.reader, pod_claims, state.soon(now) if soon else now, view)
-                )
+                when = state.soon(now) if soon else now
+                return work(LiveAttempt(state, self.reader, pod_claims, when, view))
         return None
 
     def serves_new_node(self, pod: Pod, claims: Sequence[Claim], node: Node) -> bool:
@@ -371,9 +369,8 @@ class Placer:
             selected = [solution.selected[(index, i)] for i in range(len(claim.requests))]
             labels = NO_LABELS
             if self._state.pool_cache.key_labels:
-                labels = labels_to_store(
-                    pod, [one.candidate.pool for one in chosen if not one.leaf.spec.admin]
-                )
+                pools = [one.candidate.pool for one in chosen if not one.leaf.spec.admin]
+                labels = labels_to_store(pod, pools)
             content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid, labels)
             results = tuple(map(_recorded, content["devices"]["results"], chosen))
             identity = (*claim.key, claim.meta.uid, claim.meta.resource_version)

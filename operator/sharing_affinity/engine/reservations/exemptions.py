@@ -203,9 +203,8 @@ class Exemptions:
         return {device: Exemption(time, workloads, stays) for device, time in times.items()}
 
     def _pods_of(self, claim: Claim) -> Iterator[Pod]:
-        return (
-            pod for key in self._pods_of_claim.get(claim.key, ()) if not (pod := self._pods[key]).finished
-        )
+        keys = self._pods_of_claim.get(claim.key, ())
+        return (pod for key in keys if not (pod := self._pods[key]).finished)
 
     def _exempt_by_nodes(self, claim: Claim, allocation: Allocation, nodes: list[str]) -> float:
         """Return the time from which no pod makes a claim count. Infinity: no such time is known."""

@@ -5,11 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from sharing_affinity.api import (
-    Allocation,
-    Claim,
-    Record,
-)
+from sharing_affinity.api import Allocation, Claim, Record
 from sharing_affinity.engine.types import PodKey
 
 ClaimKey = tuple[str, str]

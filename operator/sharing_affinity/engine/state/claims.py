@@ -149,7 +149,7 @@ class ClaimTracker:
         if assumption is not None:
             return self._pools.touch(self._holders.hold(claim, assumption.allocation, assumption.record))
         if claim.record is not None and self._assumptions.is_unsettled(claim):
-            return self._pools.touch(self._holders.hold_recorded(claim, claim.record))
+            return self._pools.touch(self._holders.hold(claim, None, claim.record))
         return self._pools.touch(self._holders.drop(claim.meta.uid))
 
     def _notice_breach(self, claim: Claim, allocation: Allocation) -> None:

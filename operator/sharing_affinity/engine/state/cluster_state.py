@@ -165,7 +165,7 @@ class ClusterState:
         self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale
         self.touch, self.freed = self._pools.touch, self._pools.freed
-        self.lock_limits, self.lock_limit = self._pools.lock_limits, self._pools.lock_limit
+        self.lock_limits = self._pools.lock_limits
 
         self._claims = ClaimTracker(
             self.claims, self._assumptions, self.holders, self.extractor_health, self._pools, self._pods
@@ -186,12 +186,7 @@ class ClusterState:
         census = self.surroundings.census
         census.version = options.kubernetes_version
         self.workloads = partial(
-            Workloads,
-            self.workload_objects,
-            self.claims,
-            self.classes,
-            census.namespaces,
-            pools=self.pools,
+            Workloads, self.workload_objects, self.claims, self.classes, census.namespaces, pools=self.pools
         )
         self.reservations = Table(
             self.pools, self.ledger, self.lock_limits, self.exemptions, self._pods.expect

@@ -22,16 +22,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from sharing_affinity.allocator import capacity
-from sharing_affinity.api import (
-    Allocation,
-    AllocationResult,
-    Claim,
-    KeyMap,
-    Quantity,
-    Record,
-    RecordedResult,
-    RequestSpec,
-)
+from sharing_affinity.api import Allocation, Claim, KeyMap, Quantity, Record, RecordedResult, RequestSpec
 from sharing_affinity.api.key_inputs import Allocated, KeyInputs, key_inputs
 from sharing_affinity.api.keys import with_namespace, without_namespace
 from sharing_affinity.api.record import all_keys
@@ -71,15 +62,11 @@ class Holders:
         self._extractions = extractions
         self._health = health
         self._holding: dict[str, _Holding] = {}
-        self._unextracted: dict[str, None] = {}
+        self.unextracted: dict[str, None] = {}
+        """The UIDs of the holders whose keys are still being extracted."""
 
-    @property
-    def unextracted(self) -> int:
-        """Holders whose keys are still being extracted."""
-        return len(self._unextracted)
-
-    def hold(self, claim: Claim, allocation: Allocation, record: Record | None) -> frozenset[DeviceId]:
-        """The claim holds the devices of this allocation."""
+    def hold(self, claim: Claim, allocation: Allocation | None, record: Record | None) -> frozenset[DeviceId]:
+        """The claim holds the devices of this allocation. None: it may still get those of its record."""
         uid = claim.meta.uid
         self._holding[uid] = _Holding(claim, allocation, record)
         self.selections.holds(claim)
@@ -89,17 +76,11 @@ class Holders:
         """The claim shows the allocation and the keys that it holds already."""
         self._holding[claim.meta.uid] = _Holding(claim, claim.allocation, claim.record)
 
-    def hold_recorded(self, claim: Claim, record: Record) -> frozenset[DeviceId]:
-        """The claim may still get the devices of its record."""
-        self._holding[claim.meta.uid] = _Holding(claim, None, record)
-        self.selections.holds(claim)
-        return self.derive(claim.meta.uid)
-
     def drop(self, uid: str) -> frozenset[DeviceId]:
         """The claim holds no device."""
         if self._holding.pop(uid, None) is not None:
             self.selections.dropped(uid)
-        self._unextracted.pop(uid, None)
+        self.unextracted.pop(uid, None)
         return self.ledger.drop(uid)
 
     def derive(self, uid: str) -> frozenset[DeviceId]:
@@ -113,7 +94,7 @@ class Holders:
         recorded: dict[tuple[str, ...], KeyMap] = {}
         if record is not None and allocation.fits(record):
             recorded = {r.identity: r.keys for r in record.results}
-        self._unextracted.pop(uid, None)
+        self.unextracted.pop(uid, None)
         holds = []
         for result in allocation.results:
             if result.admin:
@@ -125,10 +106,10 @@ class Holders:
             else:
                 inputs = key_inputs(claim, pool.driver, result.request, Allocated(allocation, record))
                 keys, doubt = self._keys(
-                    claim, allocation, result, pool, inputs, recorded.get(result.identity)
+                    claim, allocation, result.request, pool, inputs, recorded.get(result.identity)
                 )
                 if doubt is EXTRACTING:
-                    self._unextracted[uid] = None
+                    self.unextracted[uid] = None
                 preferred = self._preferred(uid, result.request, pool, inputs) if pool.preferred else ()
                 hold = Hold(*held, keys, doubt, preferred, tuple(pool.label_keys))
             holds.append(((result.driver, result.pool, result.device), hold))
@@ -136,10 +117,7 @@ class Holders:
 
     def derive_unextracted(self) -> frozenset[DeviceId]:
         """Derive the holders whose keys were not extracted yet."""
-        return frozenset(device for uid in tuple(self._unextracted) for device in self.derive(uid))
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._holding)
+        return frozenset(device for uid in tuple(self.unextracted) for device in self.derive(uid))
 
     def _recorded(self, claim: Claim, record: Record | None) -> Iterator[tuple[DeviceId, Hold]]:
         asked = _asked(claim)
@@ -157,7 +135,7 @@ class Holders:
     def _preferred(self, uid: str, request: str, pool: Pool, inputs: KeyInputs) -> KeyMap:
         found = self._extractions.preferred(pool.preferred, inputs.configs, inputs.labels)
         if isinstance(found, Awaited):
-            self._unextracted[uid] = None
+            self.unextracted[uid] = None
             return ()
         self._health.note_failures(uid, request, (pool.driver, pool.preferred), found.failures)
         return found.keys
@@ -166,7 +144,7 @@ class Holders:
         self,
         claim: Claim,
         allocation: Allocation,
-        result: AllocationResult,
+        request: str,
         pool: Pool,
         inputs: KeyInputs,
         recorded: KeyMap | None,
@@ -180,7 +158,7 @@ class Holders:
         if isinstance(outcome, Awaited):
             return None, EXTRACTING
         if isinstance(outcome, SliceError):
-            self._health.note(claim.meta.uid, result.request, pool, outcome)
+            self._health.note(claim.meta.uid, request, pool, outcome)
         match holder_keys(outcome, recorded, pool.label_keys):
             case Extracted(keys):
                 return with_namespace(keys, claim.meta.namespace) if pool.by_namespace else keys, ""

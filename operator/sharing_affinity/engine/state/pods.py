@@ -7,13 +7,7 @@ from dataclasses import fields, replace
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
-from sharing_affinity.api import (
-    Claim,
-    DeviceClass,
-    Node,
-    Pod,
-    marks,
-)
+from sharing_affinity.api import Claim, DeviceClass, Node, Pod, marks
 from sharing_affinity.api.extended_resources import implicit_name
 from sharing_affinity.api.pods import with_parts_of
 from sharing_affinity.engine import durations, hints
@@ -97,7 +91,10 @@ class PodTracker:
                 self.pending.drop(pod.key)
             self._note_missing(pod, now)
             if pod.ends or pod.meta.deleting:
-                self._note_ending(pod, gone=pod.finished)
+                if pod.finished:
+                    _discard(self.ending_on, pod.node_name, pod.key)
+                else:
+                    self.ending_on.setdefault(pod.node_name, set()).add(pod.key)
         elif before is None or not _same_request(before, pod):
             self._put_or_drop(pod)
         given: set[Hint] = set()
@@ -114,12 +111,6 @@ class PodTracker:
         if pod.node_name and (before is None or not before.node_name or before.labels != pod.labels):
             given |= _moved(pod)
         return changes | Changes(frozenset(given))
-
-    def _note_ending(self, pod: Pod, *, gone: bool) -> None:
-        if gone:
-            _discard(self.ending_on, pod.node_name, pod.key)
-        else:
-            self.ending_on.setdefault(pod.node_name, set()).add(pod.key)
 
     def replace_view(self, pod: Pod) -> None:
         """Store a view that differs only in the pod's workload."""
@@ -159,7 +150,7 @@ class PodTracker:
         self._queued.pop(pod.key, None)
         self.terminating.pop(pod.key, None)
         if pod.node_name in self.ending_on:
-            self._note_ending(pod, gone=True)
+            _discard(self.ending_on, pod.node_name, pod.key)
         self.asleep.pop(pod.key, None)
         self.marked.pop(pod.key, None)
         given = self._follow_tie(pod, _tie(pod), now, gone=True)

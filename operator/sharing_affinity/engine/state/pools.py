@@ -62,10 +62,6 @@ class PoolTracker:
         self.lock_limits: dict[str, LockLimits] = {}
         self.followers: list[Callable[[Refreshed], None]] = []
 
-    def lock_limit(self, driver: str, namespace: str) -> int | None:
-        limits = self.lock_limits.get(driver)
-        return limits.of(namespace) if limits is not None else None
-
     def _set_limits(self, driver: str, limits: LockLimits | None) -> None:
         self.lock_limits.pop(driver, None)
         if limits is not None:

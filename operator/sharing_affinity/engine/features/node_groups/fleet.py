@@ -5,34 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from math import inf
-from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP
-from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
-from sharing_affinity.engine.features.node_groups.group_nodes import (
-    has_holder,
-    has_withdrawn,
-    is_bare,
-    is_out_of_service,
-    members,
-    own_pools,
-    room_left,
-    usable_devices,
-)
+from sharing_affinity.engine.features.node_groups.group_nodes import Unused, as_unused, has_holder, members
 from sharing_affinity.engine.handle import Handle
-
-
-class Unused(NamedTuple):
-    """A node without a holder. ``room`` is what its other pods leave. With only tainted devices, it neither
-    has devices nor is bare."""
-
-    has_devices: bool
-    room: Amounts
-    bare: bool
-    out_of_service: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,13 +42,8 @@ def fleet_of(state: Handle, groups: NodeGroups, name: str, namespace: str, now: 
     asks = sorted(live(ASK), key=lambda pod: (pod.meta.created, pod.key))
     nodes = {node.name: node for node in members(state, group)}
     emptying = [n for n in nodes if not has_holder(state, group, n, inf)]
-    unused = {n: _unused(state, nodes[n]) for n in emptying if not has_holder(state, group, n, now)}
+    unused = {n: as_unused(state, nodes[n]) for n in emptying if not has_holder(state, group, n, now)}
     strangers = frozenset(pod.node_name for pod in asks if pod.node_name in state.nodes).difference(nodes)
     return Fleet(
         group, namespace, nodes, unused, keeps, blocks, tuple(asks), strangers, len(emptying) > len(unused)
     )
-
-
-def _unused(state: Handle, node: Node) -> Unused:
-    has_devices = usable_devices(own_pools(state, node), shared=True) > 0 or has_withdrawn(state, node)
-    return Unused(has_devices, room_left(state, node), is_bare(state, node), is_out_of_service(state, node))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.cordons import CORDON
@@ -107,3 +107,18 @@ def usable_devices(pools: list[Pool], *, shared: bool) -> int:
     """Count the devices without a blocking taint: of affinity pools, or of all others."""
     devices = (device for pool in pools if pool.affinity == shared for device in pool.devices)
     return sum(not any(t.blocks_operator for t in device.taints) for device in devices)
+
+
+class Unused(NamedTuple):
+    """A node without a holder. ``room`` is what its other pods leave. With only tainted devices, it neither
+    has devices nor is bare."""
+
+    has_devices: bool
+    room: Amounts
+    bare: bool
+    out_of_service: bool
+
+
+def as_unused(state: Handle, node: Node) -> Unused:
+    has_devices = usable_devices(own_pools(state, node), shared=True) > 0 or has_withdrawn(state, node)
+    return Unused(has_devices, room_left(state, node), is_bare(state, node), is_out_of_service(state, node))

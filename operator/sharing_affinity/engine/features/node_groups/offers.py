@@ -9,7 +9,6 @@ from typing import NamedTuple
 from sharing_affinity.api import Claim, KeyMap, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.engine.features.node_groups import remote
 from sharing_affinity.engine.features.node_groups.constraints import (
     Constraints,
     Required,
@@ -17,6 +16,7 @@ from sharing_affinity.engine.features.node_groups.constraints import (
     first_met,
     one_of,
 )
+from sharing_affinity.engine.features.node_groups.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import INSTANCE_TYPE, Sample, Samples, blank
 from sharing_affinity.engine.features.node_groups.waiting import first_waiting
@@ -25,7 +25,6 @@ from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.domains import ZONE
 from sharing_affinity.nodes.node_fit import NodeFit
-from sharing_affinity.nodes.population import Population
 
 Lock = tuple[str, KeyMap]
 """A driver and the values of its keys."""
@@ -61,13 +60,10 @@ class Offers:
 
 
 def find_offers(
-    state: Handle,
-    population: Population,
-    sample_devices: SampleDevices,
-    samples: Samples,
-    pods: Iterable[Pod],
+    existing_nodes: ExistingNodes, sample_devices: SampleDevices, samples: Samples, pods: Iterable[Pod]
 ) -> Offers | None:
     """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
+    state, population = existing_nodes.state, existing_nodes.population
     if (pod := first_waiting(state, pods)) is None:
         return None
     group, open_claims = samples.group, state.open_claims(pod)
@@ -82,7 +78,7 @@ def find_offers(
         return None
     offers = Offers(group, constraints, fit)
     candidates = [s for s in samples.matching(constraints) if not _lacks_devices(state, s, open_claims)]
-    far = [claim for claim in open_claims if remote.is_remote(state, claim)]
+    far = [claim for claim in open_claims if is_remote(state, claim)]
     node = candidates[0].node if candidates else blank(group.node_selector)
     if far and not state.placer.serves_new_node(pod, far, node):
         return None
@@ -97,6 +93,22 @@ def find_offers(
         return None
     _try_samples(sample_devices, pod_claims, candidates, offers)
     return offers
+
+
+def is_remote(state: Handle, claim: Claim) -> bool:
+    """Whether devices match a claim, and none of them belongs to a node. Raises `NotReady`.
+
+    A new node brings none of these devices, but may reach them.
+    """
+    found = False
+    for request in claim.requests:
+        for _, spec in request.alternatives():
+            if (device_class := state.classes.get(spec.device_class)) is not None:
+                for pool_id in state.device_index.matches(device_class, spec).verdicts:
+                    if state.pools[pool_id].node_name:
+                        return False
+                    found = True
+    return found
 
 
 def _lacks_devices(state: Handle, sample: Sample, claims: Sequence[Claim]) -> bool:

@@ -30,10 +30,9 @@ from sharing_affinity.engine.features.node_groups.constraints import as_selector
 from sharing_affinity.engine.features.node_groups.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.group_nodes import has_holder, members
-from sharing_affinity.engine.features.node_groups.offers import Offers, find_offers
+from sharing_affinity.engine.features.node_groups.offers import Offers, find_offers, is_remote
 from sharing_affinity.engine.features.node_groups.planned_group import PlannedGroup
 from sharing_affinity.engine.features.node_groups.planned_nodes import PlannedNode, PlannedNodes
-from sharing_affinity.engine.features.node_groups.remote import is_remote
 from sharing_affinity.engine.features.node_groups.sample_devices import SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import Samples
 from sharing_affinity.engine.features.node_groups.scale_up import GroupNeeds, Need, ScaleUp
@@ -115,12 +114,10 @@ class _Packing:
         """Where the open claims are that pods name, and so may share. None: on an existing node."""
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
-        name = samples.group.name
-        nodes = PlannedNodes(name, self._sample_devices, self._population, self._existing_nodes.locks)
-        unseen = Unseen(self._population, self._zones, self._existing_nodes.locks)
-        self._groups[name] = PlannedGroup(
-            self._known, self._existing_nodes, samples, needs, room, nodes, unseen
-        )
+        name, existing = samples.group.name, self._existing_nodes
+        nodes = PlannedNodes(name, self._sample_devices, self._population, existing.locks)
+        unseen = Unseen(self._population, self._zones, existing.locks)
+        self._groups[name] = PlannedGroup(self._known, existing, samples, needs, room, nodes, unseen)
 
     def make(self, waiting: Sequence[Party]) -> Steps[None]:
         for party in waiting:
@@ -192,9 +189,8 @@ class _Packing:
 
     def _add_nodes(self, first: Pod, pods: deque[Pod]) -> Steps[None]:
         found: dict[PlannedGroup, Offers] = {}
-        setting = self._state, self._population, self._sample_devices
         for group in (yield from self._groups_for(first)):
-            look = partial(find_offers, *setting, group.samples, pods)
+            look = partial(find_offers, self._existing_nodes, self._sample_devices, group.samples, pods)
             if offers := (yield from self._when_ready(first, look)):
                 found[group] = offers
                 group.needs.unmatched += len(pods) * offers.unmatched

@@ -150,9 +150,8 @@ class Admission:
         plan, displaced = None, None
         if option is not None and self.is_within_limits(attempt, devices_of(option.outcome.solution)):
             displaced = self.displaced(pod, option.devices)
-            plan = (
-                None if displaced is None else note(self._plan_of(attempt, option), attempt, option.outcome)
-            )
+            if displaced is not None:
+                plan = note(self._plan_of(attempt, option), attempt, option.outcome)
         self._planned(pod, [*filter(None, (plan, own, *ahead))])
         if plan is None:
             if plans.by_pod and own is None:  # without other plans, none can be in the way
@@ -252,9 +251,8 @@ class Admission:
             if not rivals:
                 continue
             total = sum(len(pool.listed) for pool in self._state.pools.values() if pool.driver == driver)
-            excess = (
-                count + sum(len(p.content.devices) for p in rivals) - total * self._state.options.closed_share
-            )
+            allowed = total * self._state.options.closed_share
+            excess = count + sum(len(p.content.devices) for p in rivals) - allowed
             for plan in sorted(rivals, key=lambda p: (not p.content.victims, rank(p.waiter)), reverse=True):
                 if excess <= 0:
                     break

@@ -70,9 +70,8 @@ class Preemption(Feature):
 
     def _may_evict_later(self, pod: Pod, now: float) -> bool:
         """Check whether the pod could evict once back-offs are over and budgets have recovered."""
-        if self._state.options.lock_preemption != LockPreemption.EVICT or not self.admission.may_evict(
-            pod, now
-        ):
+        mode = self._state.options.lock_preemption
+        if mode != LockPreemption.EVICT or not self.admission.may_evict(pod, now):
             return False
 
         def has_victims(attempt: Attempt) -> bool:

@@ -62,9 +62,8 @@ def live_victims(state: Handle, plan: Plan) -> list[Pod]:
     """The victims of a plan that hold its devices, and have not begun to end."""
     victims = plan.victims
     holders = holders_of(state, plan.content.devices) if victims else ()
-    return list(
-        {pod.key: pod for holder in holders for pod in holder.pods if pod.meta.uid in victims}.values()
-    )
+    pods = {pod.key: pod for holder in holders for pod in holder.pods if pod.meta.uid in victims}
+    return list(pods.values())
 
 
 def is_doomed(state: Handle, pod: Pod) -> bool:

@@ -57,7 +57,6 @@ class Planner(VictimSearch):
     def __init__(self, plans: Plans, attempt: Attempt, scope: Scope) -> None:
         super().__init__(plans.state, attempt, scope.searches)
         self._plans, self._given, self.scope, self._rests = plans, attempt, scope, scope.rests
-        self._is_taken = partial(_is_taken, plans, attempt.pod, False)
         claims = attempt.pod_claims
         keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
         self.locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
@@ -201,9 +200,8 @@ class Planner(VictimSearch):
         return best
 
     def _has_own_keys(self, device: DeviceId) -> bool:
-        return any(
-            (device[0], hold.keys) in self.locks for hold in self._state.ledger.occupancy(device).holds
-        )
+        holds = self._state.ledger.occupancy(device).holds
+        return any((device[0], hold.keys) in self.locks for hold in holds)
 
     def _may_yield(self, device: DeviceId, holders: Sequence[Holder]) -> bool:
         """Check whether evictions can make room on a device.

@@ -104,10 +104,8 @@ class Execution:
         return live_victims(self._state, self._plan)
 
     def play(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
-        plan = self._plan
-        return carried_out(
-            self._state, attempt, node, devices, plan.victims, moved=bool(plan.content.replicas)
-        )
+        moved = bool(self._plan.content.replicas)
+        return carried_out(self._state, attempt, node, devices, self._plan.victims, moved=moved)
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Return what the waiter gets, or why no pod may be evicted now. Raises `NotReady`."""
@@ -299,16 +297,14 @@ class Supervisor:
             self._admission.rest(plan, now, evicting=True)
             remaining = live_victims(self._state, plan)
             why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
-            if budget := budget_against(
-                self._state, remaining[:1] if plan.content.replicas else remaining, plan.waiter
-            ):
+            due = remaining[:1] if plan.content.replicas else remaining
+            if budget := budget_against(self._state, due, plan.waiter):
                 why += f", and {budget} does not allow it"
             return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
         if ending is Ending.STALLED:
             return self._admission.end(plan, now, "the holders do not leave", NoticeReason.REOPENED)
-        return self._admission.end(
-            plan, now, OUTRANKED if ending is Ending.OUTRANKED else plan.problem or _UNFIT
-        )
+        why = OUTRANKED if ending is Ending.OUTRANKED else plan.problem or _UNFIT
+        return self._admission.end(plan, now, why)
 
     def _unstored(self) -> Iterator[tuple[Pod, StoredPlan | None]]:
         """The pods whose condition differs from their plan."""

@@ -58,9 +58,8 @@ class RepackPlanner(Planner):
                 continue
             self._searches += FULL * len(option.victims)
             chosen = [moving[pod.key] for pod in option.victims]
-            moves, outcome = repacker.play(
-                self._attempt, node, option.devices, chosen, repacker.together(chosen)
-            )
+            together = repacker.together(chosen)
+            moves, outcome = repacker.play(self._attempt, node, option.devices, chosen, together)
             if moves and outcome is not None:
                 best, bound = option._replace(outcome=outcome, moves=tuple(moves)), option.cost
         return best

@@ -158,11 +158,8 @@ class _Candidates:
             pool = node_pool.pool
             # kube-scheduler gives up on any incomplete or invalid pool, of whatever driver.
             if not pool.usable and (pool.state not in _ONLY_WITHHELD or matches.could_use(pool)):
-                raise NodeError(
-                    Cause.ALL_OF_UNUSABLE(
-                        where=where, driver=pool.driver, pool=pool.name, problem=pool.message
-                    )
-                )
+                names = {"where": where, "driver": pool.driver, "pool": pool.name}
+                raise NodeError(Cause.ALL_OF_UNUSABLE(**names, problem=pool.message))
         version = self.state.options.kubernetes_version
         for node_pool in self.node_pools:
             if self.affinity and not node_pool.pool.affinity:

@@ -36,11 +36,9 @@ _TAKEN: Final = (Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK)
 def limit_on(state: ClusterState, namespace: str, driver: str, extractors: Sized) -> int | None:
     """The limit in pools with these extractors. Devices without keys have no locks to limit."""
     limits = state.lock_limits.get(driver)
-    return (
-        limits.of(namespace)
-        if limits and (extractors or state.pool_cache.drivers[driver].by_namespace)
-        else None
-    )
+    if limits and (extractors or state.pool_cache.drivers[driver].by_namespace):
+        return limits.of(namespace)
+    return None
 
 
 def headroom_of(state: ClusterState, pod_claims: PodClaims, view: View) -> Headroom | None:
@@ -104,10 +102,8 @@ class Headroom:
 
     def keeps_reserve(self, driver: str, taken: int) -> bool:
         """Whether as much of the limit stays unused as of the clean devices, after ``taken`` more."""
-        unused = (
-            self._state.reservations.headroom(driver, self._pod.meta.namespace, now=self._view.now) - taken
-        )
-        return unused >= self.limits[driver] * self._state.options.clean_reserve
+        unused = self._state.reservations.headroom(driver, self._pod.meta.namespace, now=self._view.now)
+        return unused - taken >= self.limits[driver] * self._state.options.clean_reserve
 
     # --- refusals ---
 

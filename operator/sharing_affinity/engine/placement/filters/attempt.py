@@ -114,9 +114,8 @@ class Attempt(NodeFit):
             return False
         ours = affinity_problem(state, self.reader, claims, node, self.now)
         ours = ours._replace(headroom=lambda driver: limits.get(driver, inf))
-        others = ordinary_problem(
-            state, (*claims.others, *ordinary.for_resources(state, self.pod, node)), node
-        )
+        extended = ordinary.for_resources(state, self.pod, node)
+        others = ordinary_problem(state, (*claims.others, *extended), node)
         return not search or all(self._budget.search(problem, Ledger()) for problem in (ours, others))
 
     def _setback(self, node: Node) -> Finding | None:

@@ -46,11 +46,8 @@ def has_declined(state: ClusterState, pod_claims: PodClaims, now: float) -> bool
     """Whether kube-scheduler had its time and refuses the pod, perhaps for a reason that only it sees."""
     allocations = filter(None, map(state.allocation_of, pod_claims.allocated))
     since = parse_time(max([pod_claims.pod.meta.created, *(found.timestamp for found in allocations)]))
-    return (
-        pod_claims.pod.refusal is not None
-        and since is not None
-        and now >= since + durations.HAND_OVER_RECHECK
-    )
+    had_time = since is not None and now >= since + durations.HAND_OVER_RECHECK
+    return had_time and pod_claims.pod.refusal is not None
 
 
 def _reaches_ordinary(alternatives: Sequence[Alternative]) -> bool:

@@ -101,7 +101,5 @@ def tentative_holds(claims: Sequence[Claim], solution: Solution) -> Iterator[tup
     for claim, results in zip(claims, solution.results, strict=True):
         for one in (one for one in results if not one.leaf.spec.admin):
             share = "foreseen" if one.share else ""
-            yield (
-                one.candidate.id,
-                Hold(claim.meta.uid, *claim.key, one.leaf.name, share, one.consumed, one.keys),
-            )
+            hold = Hold(claim.meta.uid, *claim.key, one.leaf.name, share, one.consumed, one.keys)
+            yield one.candidate.id, hold

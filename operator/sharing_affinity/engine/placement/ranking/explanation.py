@@ -46,7 +46,7 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
     ]
     ranked = Contest(attempt, choice).ranked(filter(attempt.fits, (winner.node, *nodes)))
     (rank, own), *others = sorted(ranked, key=lambda one: (one[1].node != winner.node.name, one[0]))
-    others.sort(key=lambda one: rank <= one[0] and not _looks_better(*one, rank, own))
+    others.sort(key=lambda one: rank <= one[0] and not _looks_better(one[0], one[1], rank, own))
     scores = replace(own, new_locks=winner.solution.new_locks), *(score for _, score in others)
     if winner.avoided:
         why = f"packing: no pod starts on the device that it would have shared on {winner.avoided}"

@@ -25,9 +25,8 @@ def hidden_device(attempt: Attempt) -> Finding | None:
         others = {label: value for label, value in pod.node_selector.items() if label != HOSTNAME}
         relaxed.insert(0, replace(pod, node_selector=others))
     for pod_claims in (replace(attempt.pod_claims, pod=one) for one in relaxed):
-        winner = best_fitting(
-            LiveAttempt(state, reader, pod_claims, attempt.now), choose(state, reader, pod_claims)
-        )
+        probe = LiveAttempt(state, reader, pod_claims, attempt.now)
+        winner = best_fitting(probe, choose(state, reader, pod_claims))
         if winner is not None:
             return None if selects(pod, winner.node) else _describe(attempt, pod, winner)
     return None
