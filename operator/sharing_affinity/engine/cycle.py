@@ -35,7 +35,7 @@ def found_no_node(decision: Decision) -> TypeGuard[Unplaced]:
 
 
 class SchedulingCycle:
-    """Schedules one pod or gang at a time, and calls the features at their extension points."""
+    """Schedules one pod or gang at a time, and calls each plugin (`Feature`) at its extension points."""
 
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
@@ -125,7 +125,7 @@ class SchedulingCycle:
         return Decided(turn.pod, decision, uids, turn.unhinted, claim_uid, priority)
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
-        """Choose a node and devices for a pod, or say why it is unschedulable. This assumes nothing."""
+        """Choose a node and devices for a pod, or say why it is unschedulable. The cache is not changed."""
         decision = self._placer.decide(pod, now, new_uuid, detail)
         if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
             plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)

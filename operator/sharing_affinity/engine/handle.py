@@ -30,7 +30,7 @@ from sharing_affinity.pools import Pool
 
 
 class Queue(Protocol):
-    """The part of the scheduling queue that features may use. `PendingPods` describes the methods."""
+    """The methods of the scheduling queue (`PendingPods`) that a plugin may call."""
 
     @property
     def in_line(self) -> int: ...
@@ -46,7 +46,11 @@ class Queue(Protocol):
 
 
 class Handle:
-    """Gives a feature the cached objects, answers about them, dry runs of scheduling, and a few requests."""
+    """A plugin's access to the scheduler.
+
+    A plugin can read the cached objects, simulate scheduling, reserve devices, requeue pods and record
+    Events.
+    """
 
     def __init__(self, state: ClusterState, placer: Placer, evaluations: Evaluations) -> None:
         self._state = state
@@ -97,7 +101,11 @@ class Handle:
         return self._state.options
 
     def knows_locks(self, claims: Iterable[Claim] = ()) -> bool:
-        """Check that the settings of all devices in use are known, and no write to ``claims`` is in doubt."""
+        """Check that the setting of each device in use is known, and so is the allocation of ``claims``.
+
+        A setting is unknown until CEL has read it from the claims on the device. An allocation is unknown
+        after a status update that timed out, and may still be applied.
+        """
         return not (self._state.holders.unextracted or any(map(self._state.is_unsettled, claims)))
 
     def is_evaluating(self) -> bool:

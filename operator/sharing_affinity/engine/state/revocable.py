@@ -50,13 +50,18 @@ class RevocableClaims:
         self._state.withdrawn += (claim.meta.uid for claim in claims if claim.meta.uid in self._state.assumed)
 
     def cool_downs(self, claims: Iterable[Claim]) -> list[Cleared]:
-        """List the recent deallocations that still tie these claims to their previous node."""
+        """List the recent deallocations of these claims.
+
+        For a while after one, a claim may be allocated only on its previous node, because kube-scheduler may
+        still be binding its pod there.
+        """
         return [self._cleared[claim.meta.uid] for claim in claims if claim.meta.uid in self._cleared]
 
     def review(self, now: float) -> None:
-        """Let deallocated claims change their node once no bind can follow, and hold the others back.
+        """Allow a deallocated claim on other nodes once kube-scheduler cannot be binding its pod any more.
 
-        Each extension is short, so that no running pod is evicted just because of this wait.
+        Until then, extend the restriction to its previous node. Do so in short steps: a pod that expects a
+        long wait would evict running pods.
         """
         state, length = self._state, self._state.options.cool_down
         for uid, cleared in list(self._cleared.items()):

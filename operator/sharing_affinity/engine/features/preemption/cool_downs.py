@@ -27,7 +27,10 @@ _Holds = tuple[tuple[DeviceId, Hold], ...]
 
 
 class KeptShares(Reservation):
-    """Reserves the device capacity that a pod will get as soon as it may change its node."""
+    """Reserves device capacity on another node for a pod whose claim was just deallocated.
+
+    The pod cannot take it yet, because kube-scheduler may still be binding it to its previous node.
+    """
 
     def __init__(self, waiter: Pod, holds: _Holds) -> None:
         self._rank, self._holds = rank(waiter), holds
@@ -41,7 +44,10 @@ class KeptShares(Reservation):
         return self._rank < rank(view.pod)
 
     def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
-        """Return the reserved capacity, unless an earlier pod has given the device another setting."""
+        """Return the capacity of a device that is reserved against a pod further back in the queue.
+
+        Nothing is reserved if the device is now in use with another setting.
+        """
         occupancy = view.table.ledger.occupancy(device)
         holds = (hold for one, hold in self._holds if one == device and self.counts_for(view))
         return [replace(h, uid=KEPT) for h in holds if not occupancy.holds or h.keys == occupancy.keys]
@@ -57,7 +63,10 @@ class CoolDowns:
         return any(one.gave_way_at is not None and now < one.until for one in found)
 
     def keep_place(self, pod: Pod, now: float) -> bool:
-        """Reserve the devices that an unschedulable pod would get if it could change its node."""
+        """Reserve devices on another node for a preempted pod that must stay on its previous node for now.
+
+        Returns whether there are such devices.
+        """
         state, holds = self._state, None
         if self.is_running_for(pod, now):
             holds = self._state.placer.attempt(pod.key, now, self._best_holds, soon=True)

@@ -53,9 +53,10 @@ _WHY: Final = "a pod of higher priority needs the device"
 
 @dataclass(eq=False)
 class Precedence(Reservation):
-    """Reserves devices for a preemptor while the claims of its unbound victims are deallocated.
+    """Reserves devices for a preemptor while it takes them from pods that are not bound yet.
 
-    ``option`` is None if the preemptor also evicts running pods, and has reserved the devices for that.
+    ``option`` has the chosen node and devices. It is None if running pods are evicted too, because their
+    eviction already reserves the devices.
     """
 
     waiter: Pod
@@ -165,7 +166,7 @@ class GivingWay(Feature):
         self._state.activate(pod.key)  # its answer has changed
 
     def delays_plan_for(self, key: PodKey) -> bool:
-        """Check whether a pod must not evict yet, because it may soon get devices without that."""
+        """Check whether a preemptor must not evict running pods yet, because it will soon get devices."""
         is_paused = key in self._later and self._backoff[key].failures < TRIES
         return key in self.by_pod or key in self._cool_downs.kept or is_paused
 
@@ -176,7 +177,10 @@ class GivingWay(Feature):
         return key in self._queued
 
     def outlook(self, attempt: Attempt) -> Finding | None:
-        """Tell an unschedulable pod on which node unbound pods lose their devices to it, or would."""
+        """Return the message for a preemptor that can take devices from pods that are not bound yet.
+
+        It names the node and the number of claims. None: there are no such pods.
+        """
         option = found.option if (found := self.by_pod.get(attempt.pod.key)) else None
         if option is None and not attempt.pod.group:
             candidates = unbound.candidates_for(self._state, attempt.pod)
@@ -222,7 +226,7 @@ class GivingWay(Feature):
         return found
 
     def _remaining(self, precedence: Precedence) -> list[Claim]:
-        """List the victims' claims that are still allocated on the same devices."""
+        """List the victims' claims that have not been deallocated yet."""
         left = (c for c, devices in precedence.held if self._state.ledger.devices_of(c.meta.uid) == devices)
         return [self._state.claims[claim.key] for claim in left]
 

@@ -77,7 +77,10 @@ class Planner(VictimSearch):
         *,
         moved: bool = False,
     ) -> Option | None:
-        """Reprieve each emptied device that the preemptor does not need, the last one first."""
+        """Reduce a set of victims that works to those whose devices the preemptor really needs.
+
+        ``emptied`` lists the devices of the victims. The last device is the first to be given back.
+        """
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
         play = partial(carried_out, self._state, self._attempt, node, victims=uids, moved=moved)
         if (outcome := play(devices)) is None:
@@ -131,7 +134,10 @@ class Planner(VictimSearch):
         return found
 
     def _needs_help(self, node: Node) -> bool:
-        """Whether the preemptor lacks devices on a node that is otherwise feasible, or only full."""
+        """Check that a node has no free devices for the preemptor, but could otherwise run it.
+
+        A lack of CPU or memory is no obstacle, because kube-scheduler can preempt for these.
+        """
         attempt = self._attempt
         return (attempt.fits(node) or node.name in attempt.crowded) and attempt.search(node) is None
 
@@ -165,9 +171,10 @@ class Planner(VictimSearch):
         return best
 
     def _outlasts_rollout(self, holder: Holder) -> bool:
-        """Check whether the preemptor is part of a rollout, and a claim belongs to a long-running workload.
+        """Check whether a new pod of a rolling update would wait in vain for a claim to be released.
 
-        Waiting for that claim is useless: the rollout's old pods wait for the new one, and others never end.
+        That is so if the claim's pod belongs to a Deployment or the like. Old replicas of the same workload
+        stay until the new pod runs, and replicas of other workloads never complete.
         """
         workload = service_of(self._attempt.pod)
         if workload is None or not self._state.workload_objects.has_revisions(workload):
@@ -214,7 +221,10 @@ class Planner(VictimSearch):
         return all(can_go) or (any(can_go) and self._has_own_keys(device))
 
     def _sets(self, devices: Sequence[DeviceId]) -> Iterator[tuple[DeviceId, ...]]:
-        """Yield the sets of devices to try to free. If there are too many: each alone, and then all."""
+        """Yield the combinations of devices whose pods could be the victims.
+
+        If there are too many combinations, yield each single device, and then all devices together.
+        """
         requests = self._attempt.pod_claims.alternatives
         counts = (
             max(len(devices) if w.spec.mode == "All" else w.spec.count for w in ways) for ways in requests
@@ -272,8 +282,8 @@ class Planner(VictimSearch):
 def _may_replace(pod: Pod, evicts: bool, other: Reservation) -> bool:
     """Check whether a preemptor may take the devices that are reserved for another preemptor.
 
-    It needs a higher priority. If the other one has victims, it has to be newer and to evict too, and no
-    moved replica may still need the devices as its way back.
+    It needs a higher priority. If the other one is already evicting, the pod must have been created since
+    then, and must evict too. Devices to which an evicted replica may have to return are never taken.
     """
     if not isinstance(other, Plan) or other.pod == pod.key:
         return isinstance(other, Plan)
@@ -285,7 +295,10 @@ def _is_taken(plans: Plans, pod: Pod, evicts: bool, device: DeviceId) -> bool:
 
 
 def _wait(holders: Sequence[Holder]) -> tuple[float, ...]:
-    """Estimate how long a device stays in use: by its long-running pods, all its pods, and the newest."""
+    """Return a sort key for how long a device will stay in use.
+
+    It has the number of pods that never complete, the number of all pods, and the latest creation time.
+    """
     pods = [pod for holder in holders for pod in holder.pods]
     servers = sum(not pod.ends for pod in pods) + sum(not holder.known for holder in holders)
     return servers, len(pods), max((parse_time(pod.meta.created) or 0.0 for pod in pods), default=0.0)

@@ -42,9 +42,9 @@ def yielding(state: Handle, claims: Iterable[Claim], waiter: Pod) -> list[Holder
 
 
 def candidates_for(state: Handle, preemptor: Pod) -> Candidates:
-    """Group the allocated claims of unbound pods with a lower priority by node, the least important first.
+    """Group by node the claims whose pods have devices, are not bound yet, and have a lower priority.
 
-    There can be thousands, so this looks at only one pod of each claim.
+    The least important pod comes first. Of a shared claim, only one pod is looked at, to be quick.
     """
     lower = (one for one in state.revocable.candidates() if one[0].priority < preemptor.priority)
     found = Candidates()
@@ -55,7 +55,10 @@ def candidates_for(state: Handle, preemptor: Pod) -> Candidates:
 
 class UnboundSearch(VictimSearch):
     def find(self, candidates: Candidates, taken: Container[str] = ()) -> Option | None:
-        """Find the cheapest unbound victims. The claims with the UIDs ``taken`` go to other preemptors."""
+        """Find the pods that should lose their devices to the preemptor, among those that are not bound yet.
+
+        ``taken`` has the UIDs of claims to skip, because other preemptors already take them.
+        """
         remote = candidates.get(None, [])
 
         def nodes() -> list[str]:

@@ -65,12 +65,12 @@ class Option(NamedTuple):
 
 
 class UnfinishedError(Exception):
-    """The search has paused to let pods be scheduled. Call it again to continue."""
+    """The search for victims has paused to let other pods be scheduled. Call it again to continue."""
 
 
 @dataclass(slots=True)
 class Progress:
-    """The state of a paused search: the nodes that are left, the next one last, and the best node so far."""
+    """The state of a paused search for victims: a stack of nodes to try, and the best node so far."""
 
     left: list[str]
     best: str = ""
@@ -93,7 +93,11 @@ class VictimSearch:
     def _cost(
         self, devices: Collection[DeviceId], victims: Iterable[Pod] = (), preempted: Victims = _NOBODY
     ) -> Cost:
-        """Rate taking devices from victims, if kube-scheduler then preempts further pods for their CPU."""
+        """Compute the harm of taking ``devices`` from ``victims``.
+
+        ``preempted`` are further pods that kube-scheduler would then preempt for CPU or memory. They count
+        too.
+        """
         table = self._state.reservations
         on_counters = (one for device in devices for _, one in table.on_counters_of(device))
         rivals = chain(on_counters, *(table.by_device.get(device, ()) for device in devices))

@@ -28,7 +28,7 @@ class RepackPlanner(Planner):
         on_node = partial(self._repack_on, repacker, survey)
 
         def is_final(best: Cost) -> bool:
-            """Stop when a single move is enough, or when too many controllers have yet to be read."""
+            """Stop trying nodes if moving one pod is enough, or if too many API reads are outstanding."""
             return best.moved_pods == 1 or len(repacker.workloads.awaited) >= _READS
 
         return self._best("repack", on_node, None if "" in nodes else nodes, is_final) if survey else None

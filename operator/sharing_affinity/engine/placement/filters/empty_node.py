@@ -20,7 +20,10 @@ from sharing_affinity.engine.state.device_index import NotReady, TooManySignatur
 
 
 def can_run(state: ClusterState, answers: dict[Hashable, bool], pod: Pod) -> bool:
-    """Check that a pod has its devices, or would get them on an empty node. Equal pods share ``answers``."""
+    """Check that a pod has its devices, or would fit on an existing node if all other pods left it.
+
+    ``answers`` caches the result for pods with the same claims and node constraints.
+    """
     if (pod.node_name and state.is_served(pod)) or (state.pinned_node(pod) and not pod.gates):
         return True
     reader = ClaimReader(state)
@@ -41,9 +44,9 @@ def can_run(state: ClusterState, answers: dict[Hashable, bool], pod: Pod) -> boo
 
 
 def _has_node(attempt: LiveAttempt, *, search: bool) -> bool:
-    """Look for a node that would be feasible if it were empty, and has enough matching devices.
+    """Check whether some node would pass the filters and have the pod's devices, if its pods were gone.
 
-    Without ``search``, devices are only counted, because the claims' settings are still being evaluated.
+    With ``search``, the DRA allocator runs. Otherwise the matching devices are only counted.
     """
     choice = choose(attempt.state, attempt.reader, attempt.pod_claims)
     emptied = choice.sieve.if_emptied() if choice.sieve is not None else None

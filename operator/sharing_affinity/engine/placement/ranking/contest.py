@@ -77,7 +77,10 @@ class _Entry:
 
 
 class Contest:
-    """Ranks the feasible nodes for one pod. ``failing`` names a node with a device on which no pod starts."""
+    """Sorts the feasible nodes for one pod, and picks the best.
+
+    The node ``failing`` loses ties, because pods fail to start on one of its devices.
+    """
 
     def __init__(self, attempt: Attempt, choice: Choice, failing: str = "") -> None:
         state, claims, scorer = attempt.state, attempt.pod_claims, Scorer(attempt)
@@ -249,7 +252,11 @@ class Contest:
         return _Entry(node, ways, choices + self._hoped, bool(clean), sum(clean.values()), agreement)
 
     def _search(self, entry: _Entry) -> bool:
-        """Run the DRA allocator for a node. Returns False if it fails, or changes the node's scores."""
+        """Run the DRA allocator for a node, and replace the estimate of its devices by the result.
+
+        Returns False if the node has to be dropped or scored again: it has no devices for the pod, or worse
+        ones than estimated, such as a later alternative of firstAvailable.
+        """
         solution = entry.solution = self._attempt.search(entry.node)
         if solution is None:
             entry.failed, self._corrected = True, min(self._corrected + 1, MAX_COMPARED)

@@ -24,7 +24,7 @@ STATED: Final = ("TaintToleration", "NodeAffinity", "InterPodAffinity", "Dynamic
 def rivals(table: Table, best: int, *, stated_spread: bool, reserve: bool) -> set[int]:
     """Return the indexes of the nodes that meet the pod's preferences at least as well as node ``best``.
 
-    With ``reserve``, they must also score as well when kube-scheduler's default spreading is added.
+    If ``reserve`` is true, that must also hold after adding the score of the default PodTopologySpread.
     """
     own, spread = stated(table, stated_spread=stated_spread), stated(table, stated_spread=True)
     return {i for i in range(len(own)) if own[i] >= own[best] and (not reserve or spread[i] >= spread[best])}

@@ -32,9 +32,10 @@ _FEW: Final = 8
 
 
 class Room:
-    """Says which nodes one pod should leave to pods that need more devices.
+    """Says which nodes a pod should avoid, so that they stay free for pods that need more devices.
 
-    The pod needs ``size`` devices of these ``drivers``. ``clean`` matching devices have no allocation.
+    The pod requests ``size`` devices of ``drivers``. ``clean`` is the number of unallocated devices that
+    match its request.
     """
 
     def __init__(self, attempt: Attempt, drivers: Collection[str], size: int, clean: int) -> None:
@@ -77,9 +78,10 @@ class Room:
 def shortage(
     state: ClusterState, driver: str, own: int
 ) -> tuple[int, tuple[int, ...], list[Sequence[LargePod]]]:
-    """Find the largest pods for which too few nodes are free, among those with more devices than ``own``.
+    """Find the multi-device pods for which too few nodes have enough free devices.
 
-    Returns their device count or 0, the CPU and memory of the largest, and all pods with at least that count.
+    Only pods that request more than ``own`` devices count. Returns the highest such number of devices or 0,
+    the CPU and memory of the largest pod with that number, and all pods that request at least as many.
     """
     state.fill.refresh()
     if not (by_size := state.large_pods.by_size(partial(can_run, state, {}))):

@@ -150,7 +150,7 @@ class Warmth:
         return self._rank(node, warm, cold)
 
     def found(self, node: Node, solution: Solution) -> Rank:
-        """Score a node by how many of the devices chosen by the DRA allocator must load the pod's setting."""
+        """Score a node by how many of the devices that the DRA allocator chose must load a new setting."""
         warm: list[float] = []
         cold: list[float] = []
         for one in newly_locked(self._state, solution):
