@@ -17,9 +17,12 @@ from harness.real_controllers.sick.judge import RECOVERIES
 from harness.real_controllers.sick.steps import CONTEST, LOSS, STUCK, scene_of
 from harness.real_controllers.steps import SICK, WITH_BOUNDS, WITH_LABELS, seeds_in
 
+from tools.run_tests import TEST_TIMEOUT
+
 pytestmark = pytest.mark.integration
 
 
+@pytest.mark.timeout(2 * TEST_TIMEOUT)  # it needs minutes of CPU time, also when the cores are busy
 def test_some_histories():
     if chosen := os.environ.get("HISTORY_SEEDS"):
         seeds = seeds_in(chosen)
