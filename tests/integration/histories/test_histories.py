@@ -28,11 +28,10 @@ def test_some_histories():
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        # Seeds 24, 39 and 46 start a pod that only a move can serve. Seed 1004 starts pods with a value that
-        # is never accepted, and 1014 gets a lock limit of 0. These pods stay until the history ends.
-        outcome = judged(
-            [*islice(with_all_flags(WITH_BOUNDS), 6), *islice(with_all_flags(0), 17)], at_once=23
-        )
+        # Seeds 145 and 845 start a pod that only a move can serve, and no step changes the workloads of that
+        # move. Seed 1004 starts pods with a value that is never accepted, and 1014 gets a lock limit of 0.
+        seeds = [145, 845, *islice(with_all_flags(WITH_BOUNDS), 6), *islice(with_all_flags(0), 17)]
+        outcome = judged(seeds, at_once=len(seeds))
         assert outcome.served >= 2
         assert len(outcome.bounds) == 2
 
