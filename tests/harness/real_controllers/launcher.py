@@ -22,6 +22,11 @@ from sharing_affinity.runtime import replica
 from sharing_affinity.runtime.controller import Controller
 
 _SCALED_OPTIONS = ("close_after", "reopen_after", "eviction_deadline", "grace", "bind_wait")
+_UNSCALED = {
+    "SCHEDULER_WAKE_DELAY", "SCHEDULER_REFUSAL_DELAY",
+    "GUARD_WITHOUT_NOMINATION", "INITIAL_FOLLOW_UP_BACKOFF",
+}  # fmt: skip
+"""These wait for kube-scheduler. `FollowUps` begins a wait again if its length changes."""
 _MOST_BEHIND = {"changes": 4, "pods": 8, "plans": 32, "verdicts": 16, "conditions": 16, "events": 32}
 """The beats within which each queue has to be empty once."""
 _LONGEST_WAIT = 2
@@ -32,7 +37,7 @@ class PacedController(Controller):
     def __init__(self, engine, **parts):
         super().__init__(engine, **parts)
         self._recorder, self._conditions = parts["recorder"], parts["conditions"]
-        self._table = {name: value for name, value in vars(durations).items() if name.isupper()}
+        self._table = {one: getattr(durations, one) for one in {*dir(durations)} - _UNSCALED if one.isupper()}
         self._flags = {name: getattr(engine.options, name) for name in _SCALED_OPTIONS}
         self._beats, self._empty_at = [], dict.fromkeys(_MOST_BEHIND, 0)
         self._keeps_up = asyncio.Event()
