@@ -27,6 +27,7 @@ from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.relocation import Move, Mover
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.locks import DeviceId, Hold
@@ -184,7 +185,7 @@ class Rehearsal:
         if uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
             uncordoned.nodes.update(uncordoned.left(self._state, like, move.node, ()).nodes)
         holds = {claim.meta.uid: self._state.ledger.holds_of(claim.meta.uid) for claim in mover.claims}
-        self._note(move.node, partial(self._put, attempt.pod, move.node, holds))
+        self._note(move.node, partial(_put, self._world, attempt.pod, move.node, holds))
         return move
 
     def replace(self, rollout: Rollout) -> Steps[bool]:
@@ -327,7 +328,8 @@ class Rehearsal:
         pod = replace(pod, meta=replace(pod.meta, name=pod.meta.name + suffix, uid=pod.meta.uid + suffix))
         return Mover(pod, tuple(claims))
 
-    def _put(self, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
-        self._world.count(pod, node)
-        for uid, held in holds.items():
-            self._world.hold(uid, held)
+
+def _put(world: WhatIf, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
+    world.count(pod, node)
+    for uid, held in holds.items():
+        world.hold(uid, held)
