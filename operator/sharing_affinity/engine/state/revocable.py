@@ -38,12 +38,15 @@ class RevocableClaims:
     def may_exist(self, now: float) -> bool:
         return bool(self._state.guarded or (self._state.assumed and self._state.guards_all(now)))
 
-    def candidates(self) -> Iterable[tuple[Pod, Claim, str | None]]:
-        """Yield the allocated claims whose pods may be unbound, each with one of its pods and its node."""
+    def candidates(self, below: int) -> Iterable[tuple[Pod, Claim, str | None]]:
+        """Yield pods ``below`` a priority that may be unbound, each with an allocated claim and its node."""
         state = self._state
         for key in dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values()))):
-            if (users := state.pods_of_claim.get(key)) and (held := state.allocation_of(state.claims[key])):
-                yield state.pods[min(users)], state.claims[key], held.node
+            users = state.pods_of_claim.get(key)
+            if not users or (pod := state.pods[min(users)]).priority >= below:
+                continue
+            if held := state.allocation_of(claim := state.claims[key]):
+                yield pod, claim, held.node
 
     def cancel_writes(self, claims: Iterable[Claim]) -> None:
         """Do not write the allocations of these claims to the API server, if they are only assumed."""

@@ -46,7 +46,7 @@ def candidates_for(state: Handle, preemptor: Pod) -> Candidates:
 
     The least important pod comes first. Of a shared claim, only one pod is looked at, to be quick.
     """
-    lower = (one for one in state.revocable.candidates() if one[0].priority < preemptor.priority)
+    lower = state.revocable.candidates(below=preemptor.priority)
     found = Candidates()
     for pod, claim, node in sorted(lower, key=lambda one: rank(one[0]), reverse=True):
         found.setdefault(node, []).append((pod, claim.key))

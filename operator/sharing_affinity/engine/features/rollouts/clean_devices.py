@@ -37,10 +37,12 @@ class Need(NamedTuple):
     """How many such pods fit on a node."""
 
 
-def equal_pending_pods(state: Handle, without: Collection[Hashable] = ()) -> list[list[Pod]]:
-    """Group the pods that wait for devices in the order of the queue, ``without`` some workloads."""
+def equal_pending_pods(state: Handle, without: Collection[Hashable], above: float = -inf) -> list[list[Pod]]:
+    """Group the pods that wait for devices in queue order: ``above`` a priority, ``without`` workloads."""
     equal: dict[Hashable, list[Pod]] = defaultdict(list)
     for pod in map(state.pods.__getitem__, state.pending.in_order()):
+        if pod.priority <= above:
+            break
         if not pod.node_name and service_of(pod) not in without and state.open_claims(pod):
             equal[state.likeness(pod.key)].append(pod)
     return list(equal.values())

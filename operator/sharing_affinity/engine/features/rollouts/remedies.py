@@ -224,7 +224,7 @@ class Remedies:
         lowest = min(one.waiters[0].priority for one in rollouts)
         # Rollouts to one setting share the devices that they empty, whichever of them comes first.
         allies = [one.workload for one in rollouts] if rollouts[1:] and not self._values_differ else []
-        higher = [pods[0] for pods in equal_pending_pods(self._state, allies) if pods[0].priority > lowest]
+        higher = [pods[0] for pods in equal_pending_pods(self._state, allies, above=lowest)]
         with Rehearsal(self._state, self._waiter, self._now, higher) as rehearsal:
             # The member of a gang may fit alone, and still wait.
             served = yield from rehearsal.served(pod for pod in higher if not pod.group)
