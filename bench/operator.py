@@ -8,8 +8,9 @@ controller manager have their default request limits; ``--raised-limits`` shows 
 10,000 allocated claims are written and a fresh operator is started: time until it is ready, beside a bare
 paged list with decoding of the same claims, its memory, and what it costs when nothing happens.
 
-With ``--deployments``, Deployments make the pods, and templates their claims. With ``--other``, the operator
-of another checkout takes its turns too, with its own rights and policies, and this checkout's libraries.
+The cluster is a usual one: it has a PriorityClass, Deployments make the pods, and templates their claims.
+With ``--other``, the operators of other checkouts take their turns too, with their own rights and policies,
+and this checkout's libraries.
 ``--admission`` adds the API server's time in admission policies, for pods that come one by one after a run.
 
 Targets: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for each pod;
@@ -55,6 +56,11 @@ LIMITED = ("controller-manager", "scheduler", "operator")
 OPERATOR_CPU = 0.85
 ADDED_POLICIES = 3
 SINGLES = 24
+PRIORITY = 1000
+"""Of the PriorityClass. The pods do not name it, so their allocations must be able to give way."""
+TOGETHER = "scheduling CPU ms"
+"""Of kube-scheduler and the operator's process, which also serves the webhook."""
+SELF_TAINTING = "--self-tainting-drivers"
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
 
@@ -78,13 +84,22 @@ def main(argv: Sequence[str]) -> int:
         "--raised-limits",
         nargs="*",
         choices=LIMITED,
-        help="1000 requests/s and more for these programs, or for all three",
+        help="1000 requests/s for these programs, or for all three",
     )
     parser.add_argument(
-        "--deployments", action="store_true", help=f"make the pods by Deployments of {REPLICAS}"
+        "--deployments",
+        action=argparse.BooleanOptionalAction,
+        default=True,
+        help=f"Deployments of {REPLICAS} with templates (default), or bare pods with named claims",
     )
+    parser.add_argument("--no-priority-class", action="store_true", help="a cluster without a PriorityClass")
     parser.add_argument(
-        "--other", type=checkout, metavar="CHECKOUT", help="run its operator in turns as well"
+        "--other",
+        type=checkout,
+        nargs="+",
+        default=[],
+        metavar="CHECKOUT",
+        help="run their operators in turns as well",
     )
     parser.add_argument("--admission", action="store_true", help="measure the time in admission policies")
     parser.add_argument("--tiny-pods", action="store_true", help="pods with only an image and a claim")
@@ -131,17 +146,20 @@ async def run(cluster: Cluster, args: argparse.Namespace) -> int:
 
 async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
     """Measure pods per second in turns. Returns the missed targets."""
-    kinds = ["stock", "operator", *(["other"] if args.other else [])]
+    others = {str(path): path for path in args.other}
+    kinds = ["stock", "operator", *others]
     runs: dict[str, list[dict[str, float]]] = {kind: [] for kind in kinds}
-    for other in dict.fromkeys((args.other, None)):
-        await bench.use_policies_of(other)
-        with running(bench.cluster, args, other) as first:
-            # Until an operator has written the policies' parameter, a write has another cost.
-            await until("the parameter", partial(first.said, "DeviceClasses with fenced devices"), first)
+    if not args.no_priority_class:
+        await bench.priority_classes(PRIORITY)
+    with running(bench.cluster, args) as first:
+        # Until an operator has written the policies' parameter, a write has another cost.
+        await until("the parameter", partial(first.said, "DeviceClasses with fenced devices"), first)
     for pair in range(args.pairs):
         # The control plane changes with every run, so no kind is always the first.
         for kind in reversed(kinds) if pair % 2 else kinds:
-            runs[kind].append(await bench.throughput(kind, f"{kind}-{pair}"))
+            runs[kind].append(
+                await bench.throughput(kind, f"run-{pair}x{kinds.index(kind)}", others.get(kind))
+            )
             show(kind, runs[kind][-1])
     print(f"medians of {args.pairs}:")
     for kind, rows in runs.items():
@@ -160,13 +178,14 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
 
     for kind in runs:
         report(f"pods per second, operator/{kind}", ratios("rate", kind))
+        report(f"{TOGETHER}, operator/{kind}", ratios(TOGETHER, kind))
     target = OPERATOR_CPU if args.raised_limits == set(LIMITED) and not args.tiny_pods else None
     report("CPU of the operator", ratios("operator CPU ms", "stock", "scheduler CPU ms"), target)
-    if args.other:
-        report("CPU of the API server", ratios("apiserver CPU ms", "other"))
-    if args.other and args.admission:
-        added = (a["policies %"] - b["policies %"] for a, b in zip(ours, runs["other"], strict=True))
-        report("added policies, % of the API server's CPU", added, ADDED_POLICIES)
+    for kind in others:
+        report(f"CPU of the API server, operator/{kind}", ratios("apiserver CPU ms", kind))
+        if args.admission:
+            added = (a["policies %"] - b["policies %"] for a, b in zip(ours, runs[kind], strict=True))
+            report(f"policies added to {kind}, % of the API server's CPU", added, ADDED_POLICIES)
     return missed
 
 
@@ -180,6 +199,15 @@ def checkout(text: str) -> Path:
 def code_of(other: Path | None) -> tuple[str, ...]:
     """Return the start of a command that runs the operator of another checkout."""
     return ("env", f"PYTHONPATH={other / 'operator'}") if other else ()
+
+
+def has_flag(tree: Path, flag: str) -> bool:
+    return any(flag in file.read_text() for file in tree.glob("operator/sharing_affinity/cli/*.py"))
+
+
+def failed_attempts(cluster: Cluster, prefix: str) -> int:
+    """Count how often kube-scheduler has refused the pods whose NAMESPACE/NAME has this prefix."""
+    return len(re.findall(rf'"(?:Unable to|Error) schedul.* pod="{prefix}', cluster.logs("scheduler")))
 
 
 def show(what: str, figures: Mapping[str, float]) -> None:
@@ -197,7 +225,7 @@ def running(
     """``sharing-affinity run`` with its shipped settings and ``more`` flags, for the time of a block."""
     flags = ["--log-level", "info", "--fence-settle", "0", *more]
     if args.raised_limits and "operator" in args.raised_limits:
-        flags += ["--kube-api-qps", "2000", "--kube-api-burst", "2000", "--concurrency", "32"]
+        flags += ["--kube-api-qps", "1000", "--kube-api-burst", "1000", "--concurrency", "32"]
     kubeconfig = cluster.service_account_kubeconfig(SYSTEM, ACCOUNT, seconds=30 * 86400)  # for `endurance`
     operator = Process(kubeconfig, *flags, wrapper=code_of(other), python=getattr(args, "python", None))
     try:
@@ -302,12 +330,11 @@ class Bench:
                 self.cluster.kubectl("apply", "--server-side", "-k", str(self.installed / folder))
             await asyncio.sleep(2.0)  # the API server compiles them within a second
 
-    async def throughput(self, kind: str, name: str) -> dict[str, float]:
+    async def throughput(self, kind: str, name: str, other: Path | None) -> dict[str, float]:
         """One run in a namespace of its own: pods/s from the first pod made to the last one bound."""
         site = await self.site(name, fenced=kind != "stock")
-        other = self.args.other if kind == "other" else None
         await self.use_policies_of(other)
-        named = () if other else (f"--self-tainting-drivers={site.driver}",)
+        named = [f"{SELF_TAINTING}={site.driver}"] if has_flag(other or ROOT, SELF_TAINTING) else []
         with running(self.cluster, self.args, other, named) if kind != "stock" else nullcontext() as operator:
             figures = await self.measure(site, operator)
             if self.args.admission and operator is not None:
@@ -422,6 +449,8 @@ class Bench:
         figures |= {
             f"{what} CPU ms": (now - spent[what]) * 1000 / total for what, now in self.cpu(operator).items()
         }
+        figures[TOGETHER] = figures["scheduler CPU ms"] + figures.get("operator CPU ms", 0)
+        figures["attempts"] = 1 + failed_attempts(self.cluster, f"{name}/") / total
         if operator is not None:
             figures["MiB"] = mebibytes(operator)
         return figures
