@@ -43,11 +43,11 @@ from sharing_affinity.runtime.reporting.views import Restorer
 from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
-"""Seconds between two updates of the views."""
+"""Seconds from the last update of the views, and from the last placement, to the next update."""
 BUSY_VIEWS: Final = 15.0
-"""The same while allocations are being written."""
-FIGURES: Final = 0.5
-"""Seconds between two updates of the metrics that are read from the engine."""
+"""Seconds between two updates while pods are being placed, or allocations are being written."""
+FIGURES: Final = 2.0
+"""Seconds between two updates of the metrics that are read from the engine, while views are put off."""
 UNTOLD: Final = 30.0
 """Seconds for which a standby keeps notices. During this time there may be no leader."""
 
@@ -134,7 +134,7 @@ class Reporting:
         self._cordoned: set[str] = set()
         self._waits, self._count = Waits(), WaitingCount(clock)
         self._looked_at = self._counted_at = 0.0
-        self._fed_at = float("-inf")
+        self._fed_at = self._placed_at = float("-inf")
         self._leads = False
         self._untold: deque[tuple[float, Notice]] = deque(maxlen=1000)
 
@@ -199,6 +199,7 @@ class Reporting:
         assert isinstance(placed, Placed)
         self._recorder.withdraw(placed.pod_uid)
         self._waits.placed(placed.pod)
+        self._placed_at = self._clock()
         self._metrics.decisions.labels("placed").inc()
         self._metrics.count_excluded(placed.excluded)
         self._metrics.compatible_reuse.inc(placed.reused)
@@ -317,7 +318,7 @@ class Reporting:
     def due(self, *, busy: bool) -> Wanted | None:
         """The pools and slices to look up now, if any."""
         now = self._clock()
-        views = now - self._looked_at >= (BUSY_VIEWS if busy else VIEWS)
+        views = now >= self._views_at(busy=busy)
         if not views and now - self._counted_at < FIGURES:
             return None
         self._counted_at = now
@@ -328,7 +329,11 @@ class Reporting:
         """Seconds until the next update."""
         if not self._pools and not self._slices:
             return float("inf")
-        return max(0.01, self._looked_at + VIEWS - self._clock())
+        return max(0.01, self._views_at(busy=False) - self._clock())
+
+    def _views_at(self, *, busy: bool) -> float:
+        latest = self._looked_at + BUSY_VIEWS
+        return latest if busy else min(latest, max(self._looked_at, self._placed_at) + VIEWS)
 
     def show_feeds(self, feeds: Iterable[Reflector]) -> None:
         """Update the metrics of the watches, also on a standby."""

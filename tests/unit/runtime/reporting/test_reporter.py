@@ -13,7 +13,7 @@ from harness.controllers import controller
 from harness.worlds import nics
 from structlog.testing import capture_logs
 
-from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine import Applied, Changes, Decided, Engine, Options
 from sharing_affinity.runtime.kube.kinds import FEEDS, METADATA
 from sharing_affinity.runtime.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -113,8 +113,23 @@ async def test_a_fence_breach_without_a_leader_is_reported(later: float, told: l
 async def test_waiting_pods_are_not_counted_in_every_turn_while_views_are_put_off() -> None:
     reporting = controller().reporting
     counted = []
-    for now in (1.0, 1.1, 1.2, 1.5, 1.6):
+    for now in (2.0, 2.1, 3.9, 4.0, 4.1):
         reporting._clock = lambda now=now: now
         if reporting.due(busy=True) is not None:
             counted.append(now)
-    assert counted == [1.0, 1.5]
+    assert counted == [2.0, 4.0]
+
+
+async def test_pools_are_shown_when_placements_pause_and_at_least_every_15_seconds() -> None:
+    world, reporting, shown_at = nics(), controller().reporting, []
+    world.add("p", "A")
+    decided = Decided(("default", "p"), world.decide("p"), {})
+    for now in (step / 4 for step in range(100)):
+        reporting._clock = lambda now=now: now
+        if now <= 20:
+            reporting.placed(decided)
+            reporting.changed(Changes(pools=frozenset(world.engine.affinity_pools())))
+        if wanted := reporting.due(busy=False):
+            reporting.show(wanted.look_up(world.engine, float("inf")))
+            shown_at += [now] * bool(wanted.pools)
+    assert shown_at == [15, 20.5]
