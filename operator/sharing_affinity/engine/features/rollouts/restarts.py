@@ -92,9 +92,11 @@ class KeptDevice(Reservation):
     def is_over(self, now: float) -> bool:
         if not (until := self.until()) <= now < self.left_at + durations.MAX_RESTART_RESERVATION:
             return now >= until
-        is_untried = any(map(self._state.pending.lacks_answer, self.waiting()))
+        if not (waiting := self.waiting()):
+            return True
+        is_untried = any(map(self._state.pending.lacks_answer, waiting))
         is_late = now >= until + durations.RESTART_UNTRIED_EXTENSION
-        return (is_late or not is_untried) and not self.awaits_holders()
+        return (is_late or not is_untried) and not self._holders_will_end()
 
     def waiting(self) -> list[PodKey]:
         """List the pods of the workload that wait for devices."""
@@ -102,8 +104,11 @@ class KeptDevice(Reservation):
 
     def awaits_holders(self) -> bool:
         """Check that the workload waits, and that all pods on the device end by themselves."""
+        return self._holders_will_end() and bool(self.waiting())
+
+    def _holders_will_end(self) -> bool:
         will_end = all(pod.ends_by_itself for pod in self._state.pods_on(self.devices[0]))
-        return bool(will_end and self._state.ledger.occupancy(self.devices[0]).holds and self.waiting())
+        return bool(will_end and self._state.ledger.occupancy(self.devices[0]).holds)
 
     def finding(self) -> Finding:
         return Cause.KEPT_FOR_SUCCESSORS(values=f"{self.owner} is restarting")
