@@ -41,7 +41,8 @@ def decide(engine: Engine, key: PodKey, now: float, new_uuid: Callable[[], str])
 def announced(claim: JSON, write: ClaimWrite) -> JSON:
     """The claim as it is stored after the first half of a write, with the record alone."""
     note = {"sharingaffinity.dev/allocation": records.encode(write.record.with_attempt(attempt(write)))}
-    return {**claim, "metadata": {**claim["metadata"], "annotations": note}}
+    annotations = claim["metadata"].get("annotations", {}) | note
+    return {**claim, "metadata": {**claim["metadata"], "annotations": annotations}}
 
 
 def written(claim: JSON, write: ClaimWrite) -> JSON:

@@ -138,6 +138,8 @@ class Claim:
     """The value of the strategy label, if it names no strategy."""
     not_ready: tuple[tuple[str, str, str], ...] = ()
     """Driver, pool and name of the devices for which the driver reports Ready=False."""
+    owner_name: str = ""
+    """The name of the pod with the UID `owner_pod`."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -157,9 +159,11 @@ def parse_claim(raw: object) -> Claim:
     annotations = metadata.text_map("annotations")
     text = annotations.get(names.RECORD_ANNOTATION)
     strategy = metadata.obj("labels").data.get(names.STRATEGY_LABEL, names.CAN_SET_LOCK)
+    owner_uid, owner_name = _owner_pod(metadata)
     return _new_claim(
         meta=read_meta(root),
-        owner_pod=_owner_pod(metadata),
+        owner_pod=owner_uid,
+        owner_name=owner_name,
         requests=spec.requests,
         constraints=spec.constraints,
         configs=spec.configs,
@@ -246,11 +250,11 @@ def _salvaged(status: Reader) -> Allocation:
         return parse_allocation({**stored.data, "devices": devices})
 
 
-def _owner_pod(metadata: Reader) -> str:
+def _owner_pod(metadata: Reader) -> tuple[str, str]:
     for owner in metadata.each("ownerReferences"):
         if owner.flag("controller") and owner.text("kind") == "Pod":
-            return owner.text("uid")
-    return ""
+            return owner.text("uid"), owner.text("name")
+    return "", ""
 
 
 def _request(reader: Reader, unsupported: list[str]) -> DeviceRequest:

@@ -533,6 +533,12 @@ class Engine:
         return lock_table.fingerprint(self._state)
 
 
+def is_decided(engine: Engine, key: PodKey, uid: str) -> bool:
+    """Whether a new pod has been placed, refused or left to kube-scheduler. For the pod webhook."""
+    pod = engine._state.pods.get(key)
+    return pod is not None and pod.meta.uid == uid and not engine._state.pending.lacks_answer(key)
+
+
 def pods_short_of_room(engine: Engine, driver: str) -> list[PodKey]:
     """List the pods with several devices of a driver for which too few nodes are free. For ``capacity``."""
     return sorted({key for pods in shortage(engine._state, driver, 1)[2] for _, _, key in pods})

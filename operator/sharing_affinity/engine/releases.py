@@ -5,7 +5,8 @@ frees the others: a pod waits with an allocation that it cannot use.
 
 Reasons to free an allocation (`_reason`):
 
-1. No live pod references the claim, and none has reserved it.
+1. No live pod references the claim, and none has reserved it. Or it was generated for a pod whose status
+   names another claim.
 2. Its node or device was deleted, or is tainted NoExecute.
 3. The other claims of the pod cannot be allocated on that node, or its gang lacks members or room.
 4. Another pod needs the device or the node: the grace time is over, kube-scheduler could not place the pod
@@ -92,7 +93,7 @@ def _fine_until(state: ClusterState, claim: Claim) -> float:
     pods = state.waiting_pods(claim)
     if claim.allocation is None or not claim.reserved_for or any(p.group or p.claims[1:] for p in pods):
         return -inf
-    if any(_was_tried(state, pod) for pod in pods):
+    if not pods or any(_was_tried(state, pod) for pod in pods):
         return -inf
     since = parse_time(claim.allocation.timestamp)
     return -inf if since is None else since + state.options.grace
@@ -115,19 +116,19 @@ def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide
         if claim.allocation is None or not is_own(claim):
             continue
         pods = state.waiting_pods(claim)
-        if not {pod.meta.uid for pod in pods}.issuperset(without_guard(claim.reserved_for)):
+        names = {pod.meta.uid: pod.meta.name for pod in (*pods, state.passed_over_by(claim)) if pod}
+        if not names.keys() >= set(without_guard(claim.reserved_for)):
             # kube-controller-manager frees this claim.
             continue
         if any(pod.nominated_node for pod in pods):
             continue
         begun = not claim.reserved_for
-        if pods and begun and now < unreserved_since + state.options.cool_down:
+        if names and begun and now < unreserved_since + state.options.cool_down:
             others.could_have(claim)  # these pods need no other device
             continue
         reason = _reason(state, claim, claim.allocation, pods, now, others)
         if reason:
             meta = claim.meta
-            names = {pod.meta.uid: pod.meta.name for pod in pods}
             found.append(Release(meta.namespace, meta.name, meta.uid, meta.resource_version, reason, names))
     return tuple(sorted(found, key=lambda r: (r.namespace, r.name)))
 

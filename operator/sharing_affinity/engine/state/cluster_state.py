@@ -51,6 +51,7 @@ from sharing_affinity.engine.state.claims import ClaimTracker
 from sharing_affinity.engine.state.device_index import DeviceIndex
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.fill import Fill
+from sharing_affinity.engine.state.generated_claims import GeneratedClaims
 from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.large_pods import LargePods
 from sharing_affinity.engine.state.last_settings import LastSettings, Use
@@ -127,6 +128,8 @@ class ClusterState:
         self.ending_on = self._pods.ending_on
         self.pinned_node = self._pods.pinned_node
         self.pinned_if_whole = self._pods.pinned_if_whole
+        self._generated = GeneratedClaims(self.pods)
+        self.passed_over_by = self._generated.passed_over_by
 
         self.fill = Fill(self.nodes, self.pool_cache, self.ledger)
         self._nodes.followers.append(self.fill.node_changed)
@@ -214,7 +217,7 @@ class ClusterState:
                 parse_affinity_driver, weakly(self._apply_driver), _by_name(weakly(self._remove_driver))
             ),
             "ResourceClaim": Route(parse_claim, weakly(self._apply_claim), weakly(self._remove_claim)),
-            "Pod": Route(parse_pod, weakly(self._apply_pod), weakly(self._remove_pod)),
+            "Pod": Route(parse_pod, weakly(self._observe_pod), weakly(self._remove_pod)),
             "PodGroup": Route(parse_pod_group, self.groups.apply, self.groups.remove),
             **self.storage.routes(),
             **self.surroundings.routes(),
@@ -317,7 +320,7 @@ class ClusterState:
     def _apply_claim(self, claim: Claim, now: float) -> Changes:
         if claim.allocation is None:
             self._releasing(claim.key, now)
-        return self._claim_changed(claim.key, self._claims.apply(claim, now))
+        return self._store_claim(claim.key, claim, now)
 
     def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
         self._releasing(key, now)
@@ -325,9 +328,13 @@ class ClusterState:
             if self.last_settings.by_pool and claim.meta.uid in self.assumed:
                 self._note_settings(claim, now)
             self.last_settings.uses.pop(claim.meta.uid, None)
-        return self._claim_changed(key, self._claims.remove(key, now))
+        return self._store_claim(key, None, now)
 
-    def _claim_changed(self, key: ClaimKey, changes: Changes) -> Changes:
+    def _store_claim(self, key: ClaimKey, claim: Claim | None, now: float) -> Changes:
+        owners = self._generated.follow(self.claims.get(key), claim)
+        changes = self._claims.remove(key, now) if claim is None else self._claims.apply(claim, now)
+        for pod in owners:
+            changes |= self._observe_pod(pod, now)
         if self.large_pods.is_followed:
             self.large_pods.changed(self.pods_of_claim.get(key, ()))
         if self.lock_limits and (exempted := self.exemptions.claims_changed((key,))):
@@ -353,6 +360,9 @@ class ClusterState:
                 failed = never_started(claim, pod, device, now, self.options.grace)
                 use = Use.NEVER_STARTED if failed else Use.BOUND if pod.node_name else Use.UNBOUND
                 uses[uid] = max(use, uses.get(uid, use))
+
+    def _observe_pod(self, pod: Pod, now: float) -> Changes:
+        return self._apply_pod(self._generated.completed(pod), now)
 
     def _apply_pod(self, pod: Pod, now: float) -> Changes:
         before, self._pods_seen = self.pods.get(pod.key), now
@@ -382,6 +392,7 @@ class ClusterState:
 
     def _remove_pod(self, key: PodKey, now: float) -> Changes:
         before = self.pods.get(key)
+        self._generated.forget_pod(key)
         return self._pod_changed(before, None, self._pods.remove(key, now), now)
 
     def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
@@ -409,7 +420,7 @@ class ClusterState:
             stub = parse_held_claim(event.raw)
             if stub is None or self.versions.is_late(kind, stub.meta):
                 return Changes(problems=(problem,))
-            return replace(self._claim_changed(stub.key, self._claims.apply(stub, now)), problems=(problem,))
+            return replace(self._store_claim(stub.key, stub, now), problems=(problem,))
         known = self.versions.known(kind, problem.namespace, problem.name)
         if not known:
             return Changes(problems=(problem,))

@@ -1,0 +1,94 @@
+"""The operator allocates a generated claim before the pod's status names it."""
+
+from itertools import permutations
+
+import pytest
+from harness import objects as o
+from harness.worlds import nics
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.core import is_decided
+
+
+def pod(*entries, uid="uid-web", **named):
+    claims = [{"name": entry, "resourceClaimTemplateName": entry} for entry in entries or ["nic"]]
+    statuses = [{"name": entry, "resourceClaimName": name} for entry, name in named.items()]
+    return o.pod("web", uid=uid, resourceClaims=claims, status={"resourceClaimStatuses": statuses})
+
+
+def claim(name, entry="nic", owner="uid-web", **options):
+    owners = [{"apiVersion": "v1", "kind": "Pod", "name": "web", "uid": owner, "controller": True}]
+    annotations = {"resource.kubernetes.io/pod-claim-name": entry}
+    return o.claim(name, "A", ownerReferences=owners, annotations=annotations, **options)
+
+
+def chosen(world):
+    return [write.name for write in world.decide("web").writes]
+
+
+@pytest.mark.parametrize("order", list(permutations(range(3))))
+def test_a_pod_is_placed_when_its_last_claim_exists(order):
+    world, objects = nics(), [pod("nic", "other"), claim("one"), claim("two", "other")]
+    for index in order:
+        assert not is_decided(world.engine, ("default", "web"), "uid-web")
+        world.show(objects[index])
+        world.turns()
+    assert len(world.engine.assumed()) == 2
+    assert is_decided(world.engine, ("default", "web"), "uid-web")
+    assert not is_decided(world.engine, ("default", "web"), "uid-of-its-successor")
+
+
+def test_the_status_causes_no_second_decision():
+    world = nics(pod(), claim("one"))
+    assert world.turns() == {"web"}
+    for later in (pod(), pod(nic="one")):
+        world.show(later)
+        assert world.turns() == set()
+
+
+@pytest.mark.parametrize(
+    "claims",
+    [
+        [claim("one", owner="uid-of-its-predecessor")],
+        [claim("one", "other")],
+        [claim("one", namespace="other")],
+        [claim("one"), claim("two")],
+    ],
+)
+def test_in_doubt_the_pod_waits_for_its_status(claims):
+    assert nics(pod(), *claims).decide("web").finding.cause is Cause.NOT_GENERATED
+
+
+def test_a_claim_that_is_deleted_before_it_is_named_is_replaced():
+    world = nics(pod(), claim("one"))
+    world.gone("ResourceClaim", "one", "default")
+    assert world.decide("web").finding.cause is Cause.NOT_GENERATED
+    world.show(claim("two"))
+    assert chosen(world) == ["two"]
+
+
+@pytest.mark.parametrize("restart", [False, True])
+def test_the_early_allocation_is_released_if_the_status_names_another_claim(restart):
+    world = nics(pod(), claim("one"))
+    world.write(world.assume_for("web"))
+    world.show(claim("two"))
+    assert world.engine.releases(world.now) == ()
+    world.show(pod(nic="two"))
+    world = world.restarted() if restart else world
+    assert chosen(world) == ["two"]
+    (release,) = world.engine.releases(world.now)
+    assert (release.name, release.pods) == ("one", {"uid-web": "web"})
+
+    early = world.objects["ResourceClaim", "default", "one"]
+    world.show(early | {"status": {"allocation": early["status"]["allocation"]}})
+    assert world.engine.releases(world.now) == ()
+    assert [step.name for step in world.engine.releases(world.now + world.options.cool_down)] == ["one"]
+
+
+@pytest.mark.parametrize("order", list(permutations([("Pod", "web"), ("ResourceClaim", "one")])))
+def test_nothing_stays_of_a_pod_that_never_got_its_status(order):
+    world = nics(pod(), claim("one"))
+    for kind, name in order:
+        world.gone(kind, name, "default")
+    assert not world.engine.pods()
+    assert not any(vars(world.engine._state._generated).values())
