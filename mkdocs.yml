@@ -95,6 +95,7 @@ nav:
       - Set up:
           - tasks/install.md
           - tasks/platforms.md
+          - tasks/pod-webhook.md
           - tasks/example-driver.md
           - tasks/drivers.md
           - tasks/gitops.md

@@ -44,6 +44,7 @@ COMPONENTS = {
     "manifests/monitoring": ".Values.monitoring.enabled",
     "manifests/components/autoscaling": "(.Values.autoscaling).enabled",
     "manifests/components/extended-resources": "(.Values.extendedResources).enabled",
+    "manifests/components/pod-webhook": "(.Values.podWebhook).enabled",
 }
 #: Where pods may be told to run; absent from the manifests.
 PLACEMENT = ("nodeSelector", "tolerations", "affinity")
@@ -154,8 +155,8 @@ def _template(document: Json) -> str:
             document |= {"rules": document.pop("rules"), expressions.items_if(evicts, rules): None}
         case "NetworkPolicy":
             enabled = ".Values.networkPolicy.enabled"
-            _, api_server = document["spec"]["egress"]
-            api_server["ports"] = expressions.tree('include "sharing-affinity.apiServerPorts" . | trim')
+            for api_server in document["spec"].get("egress", ())[1:]:  # the first rule is for DNS
+                api_server["ports"] = expressions.tree('include "sharing-affinity.apiServerPorts" . | trim')
         case "ResourceQuota":
             priority = f".Values.{name}.priorityClassName"
             enabled = f'and {priority} (dig "enabled" true (.Values.resourceQuota | default dict))'

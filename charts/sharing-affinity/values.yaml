@@ -101,6 +101,10 @@ extendedResources:
   # Turn the extended resources of labelled DeviceClasses, such as nvidia.com/gpu, into claims. This lets the operator create their templates.
   enabled: false
 
+podWebhook:
+  # Let the operator allocate before kube-scheduler tries a pod, so that a healthy pod gets no FailedScheduling warning.
+  enabled: false
+
 networkPolicy:
   enabled: true
   # TCP ports that the pods may connect to. `kubectl get endpointslice kubernetes -n default` shows the API server's.

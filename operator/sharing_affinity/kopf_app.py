@@ -32,7 +32,7 @@ from sharing_affinity.node_group_handlers import make_registry as make_node_grou
 from sharing_affinity.runtime.kube.client import AccessError, Client
 from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
 from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, TAINT_RULES, Kind
+from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, POD_WEBHOOK, SERVICES, TAINT_RULES, Kind
 from sharing_affinity.runtime.kube.login import Credentials, Login
 from sharing_affinity.runtime.preflight import UnfitServerError
 from sharing_affinity.runtime.replica import Replica
@@ -60,6 +60,7 @@ class _Run:
         self.replica: Replica | None = None
         self.sessions: Sessions | None = None
         self.handlers: tuple[Handlers, ...] = ()
+        self.pod_webhook: asyncio.Task[None] | None = None
         self.error: BaseException | None = None
 
 
@@ -83,6 +84,7 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
         run.handlers = (DriverHandlers(run.replica), NodeGroupHandlers(run.replica))
         for handlers in run.handlers:
             handlers.start()
+        run.pod_webhook = asyncio.create_task(_serve_pod_webhook(run.replica))
 
     def failed(future: asyncio.Future[None]) -> None:
         run.error = future.exception()
@@ -92,6 +94,8 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
     async def cleanup(**_: Any) -> None:
         for handlers in run.handlers:
             handlers.stop()
+        if run.pod_webhook is not None:
+            run.pod_webhook.cancel()
         if run.replica is not None:
             await run.replica.stop()
         # Otherwise kopf would wait for its own task, which waits for this flag.
@@ -102,6 +106,21 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
         return None if run.sessions is None else await run.sessions.open()
 
     return registry
+
+
+async def _serve_pod_webhook(replica: Replica) -> None:
+    """Serve the pod webhook whenever this replica leads, and the webhook's Service exists."""
+    services, key = replica.feed(SERVICES).known, (replica.settings.namespace, POD_WEBHOOK)
+
+    def is_wanted() -> bool:
+        return replica.elector.leading and key in services
+
+    while True:
+        if is_wanted():
+            from sharing_affinity.webhook.pods import PodWebhook  # cryptography needs several MiB
+
+            await PodWebhook(replica).serve(is_wanted)
+        await asyncio.sleep(LOOK)
 
 
 class Handlers(ABC):

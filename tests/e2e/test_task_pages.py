@@ -181,6 +181,17 @@ def test_a_setting_changes_and_returns_while_another_team_waits(
     wait_for("the waiter to get a device at last", lambda: is_available(waiter(two_nodes, other)))
 
 
+def test_the_service_of_the_pod_webhook_follows_the_leader(two_nodes, installed, reader):
+    turn_on, check, undo = steps((ROOT / "docs/tasks/pod-webhook.md").read_text())
+    try:
+        follow(turn_on, reader, installed)
+        follow(check, reader, installed)
+        two_nodes.kubectl("-n", NAMESPACE, "delete", "pod", installed.leader())
+        follow(check, reader, installed)
+    finally:
+        follow(undo, reader, installed)
+
+
 def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
     """The page's second driver is that of the added node."""
     drivers = 0

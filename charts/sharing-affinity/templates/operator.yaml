@@ -262,8 +262,17 @@ rules:
   - admissionregistration.k8s.io
   resourceNames:
   - sharing-affinity
+  - sharing-affinity-pod-webhook
   resources:
   - validatingwebhookconfigurations
+  verbs:
+  - get
+- apiGroups:
+  - flowcontrol.apiserver.k8s.io
+  resourceNames:
+  - sharing-affinity-pod-webhook
+  resources:
+  - flowschemas
   verbs:
   - get
 - apiGroups:

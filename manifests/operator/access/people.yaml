@@ -130,7 +130,11 @@ rules:
     verbs: [list]
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingwebhookconfigurations]
-    resourceNames: [sharing-affinity]
+    resourceNames: [sharing-affinity, sharing-affinity-pod-webhook]
+    verbs: [get]
+  - apiGroups: [flowcontrol.apiserver.k8s.io]
+    resources: [flowschemas]
+    resourceNames: [sharing-affinity-pod-webhook]
     verbs: [get]
   # Which autoscaler runs, with which settings, and whether pause pods can be created.
   - apiGroups: [karpenter.sh]

@@ -4,3 +4,5 @@ kind: Kustomization
 resources:
   - ../default
   - ../../driver-nic
+components:
+  - ../../components/pod-webhook

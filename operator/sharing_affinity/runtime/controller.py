@@ -42,7 +42,9 @@ from sharing_affinity.engine import (
     Placed,
     Release,
 )
+from sharing_affinity.engine.core import is_decided
 from sharing_affinity.engine.types import FollowUp, Review
+from sharing_affinity.runtime.delayed_pods import DelayedPods, Undecided
 from sharing_affinity.runtime.kube.kinds import PODS, Kind
 from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
 from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
@@ -108,6 +110,7 @@ class _Orders:
     report: bool
     shown: Wanted | None
     burst: bool
+    delayed: Undecided
 
 
 @dataclass(slots=True)
@@ -119,6 +122,8 @@ class _Result:
     decided: tuple[Decided, ...] = ()
     durations: list[float] = field(default_factory=list)
     """The seconds that each decision took."""
+    let_go: list[asyncio.Future[None]] = field(default_factory=list)
+    """The requests of the pod webhook whose pods are decided."""
     releases: tuple[Release, ...] = ()
     follow_ups: tuple[FollowUp, ...] = ()
     review: Review | None = None
@@ -207,6 +212,7 @@ class Controller:
             leads=self._leads,
         )
         self.take_over = TakeOver(lead, self.ask, self.writes, self.reporting, self._feeds, wall)
+        self.delayed_pods = DelayedPods(self.writes.by_pod, self._may_decide, self.poke)
 
     def add_feed(self, feed: Reflector) -> None:
         """Add a watch, before `run`."""
@@ -260,7 +266,7 @@ class Controller:
             self._rebuilding = False
 
     def poke(self) -> None:
-        """Take a turn now, because leadership has changed."""
+        """Take a turn now, although no object has changed."""
         if self._inbox.empty():
             self._inbox.put_nowait(None)
 
@@ -368,6 +374,7 @@ class Controller:
             report=report,
             shown=self.reporting.due(busy=busy) if may_decide and report else None,
             burst=self.writes.in_progress >= BURST,
+            delayed=dict(self.delayed_pods.undecided),
         )
 
     def _may_decide(self) -> bool:
@@ -439,6 +446,7 @@ class Controller:
         if decides:
             result.releases += engine.urgent_releases(now)
             result.remaining = engine.extract(0)
+        result.let_go = [request for request, pod in orders.delayed.items() if is_decided(engine, *pod)]
         self._delays.follow(engine, result.decided, deciding=orders.decide)
         is_due = orders.decide and engine.next_at() <= now
         self.spare_time.behind = is_due or result.handled < len(items) or bool(result.remaining)
@@ -522,6 +530,7 @@ class Controller:
                     self._forget(decided.decision)
             else:
                 self.reporting.refused(decided)
+        self.delayed_pods.decided(result.let_go)
         self.writes.withdraw(result.withdrawn)
         for release in result.releases if may_write else ():
             self.writes.release(release)

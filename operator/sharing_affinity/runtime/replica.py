@@ -111,7 +111,7 @@ class Replica:
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.failed.add_done_callback(_explain)
         self._tasks: list[asyncio.Task[Any]] = []
-        identity = settings.identity or unique_identity()
+        self.identity = identity = settings.identity or unique_identity()
         random = Random()
         self.login = Login(settings.kubeconfig, settings.context, settings.impersonation)
         self.client = Client(self.login, role=lambda: self.elector.leading and self.elector.term)

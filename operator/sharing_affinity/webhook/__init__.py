@@ -11,4 +11,6 @@ and the operator checks every slice again.
 * `keeper` stores them in a Secret, and makes the API server trust them
 * `server` is kopf's admission server with certificates that change while it runs
 * `app` starts all of these
+
+`pods` is another webhook, which the operator serves itself.
 """

@@ -97,7 +97,6 @@ class Keeper:
         raise ApiError(409, "Conflict", "the Secret of the certificate changes all the time")
 
     async def _trust(self, authorities: bytes) -> None:
-        """Write the authorities into every webhook of the configuration."""
         try:
             found = await self._client.request("GET", self._configuration)
         except ApiError as error:
@@ -109,20 +108,25 @@ class Keeper:
                 )
                 self._untold = False
             return
-        bundle = base64.b64encode(authorities).decode()
-        stale = [
-            {"name": webhook["name"], "clientConfig": {"caBundle": bundle}}
-            for webhook in found.get("webhooks") or []
-            if webhook["clientConfig"].get("caBundle") != bundle
-        ]
-        if stale:
-            await self._client.request(
-                "PATCH",
-                self._configuration,
-                params={"fieldManager": "sharing-affinity-webhook"},
-                body={"webhooks": stale},
-                content_type=STRATEGIC_PATCH,
-            )
+        await trust(self._client, found, authorities)
+
+
+async def trust(client: Client, configuration: Mapping[str, Any], authorities: bytes) -> None:
+    """Write the authorities into every webhook of a configuration."""
+    bundle = base64.b64encode(authorities).decode()
+    stale = [
+        {"name": webhook["name"], "clientConfig": {"caBundle": bundle}}
+        for webhook in configuration.get("webhooks") or []
+        if webhook["clientConfig"].get("caBundle") != bundle
+    ]
+    if stale:
+        await client.request(
+            "PATCH",
+            CONFIGURATIONS.item("", configuration["metadata"]["name"]),
+            params={"fieldManager": "sharing-affinity-webhook"},
+            body={"webhooks": stale},
+            content_type=STRATEGIC_PATCH,
+        )
 
 
 def read(secret: Mapping[str, Any]) -> Material | None:

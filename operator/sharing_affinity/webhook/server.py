@@ -38,13 +38,7 @@ class Server:
 
     def show(self, material: Material) -> None:
         """Use this certificate for new connections."""
-        # The standard library reads keys only from files.
-        with tempfile.TemporaryDirectory(prefix="webhook-") as folder:
-            certificate, key = Path(folder) / "tls.crt", Path(folder) / "tls.key"
-            for path, content in ((certificate, material.certificate), (key, material.key)):
-                path.touch(mode=0o600)
-                path.write_bytes(content)
-            self._context.load_cert_chain(certificate, key)
+        load(self._context, material)
 
     async def __call__(self, fn: kopf.WebhookFn) -> AsyncIterator[kopf.WebhookClientConfig]:
         """kopf calls this with its function for one review."""
@@ -65,6 +59,16 @@ class Server:
             await asyncio.Event().wait()
         finally:
             await runner.cleanup()
+
+
+def load(context: ssl.SSLContext, material: Material) -> None:
+    """Give a TLS context a certificate. The standard library reads keys only from files."""
+    with tempfile.TemporaryDirectory(prefix="webhook-") as folder:
+        certificate, key = Path(folder) / "tls.crt", Path(folder) / "tls.key"
+        for path, content in ((certificate, material.certificate), (key, material.key)):
+            path.touch(mode=0o600)
+            path.write_bytes(content)
+        context.load_cert_chain(certificate, key)
 
 
 async def _answer(fn: kopf.WebhookFn, request: web.Request) -> web.Response:

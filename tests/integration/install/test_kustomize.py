@@ -33,7 +33,11 @@ def build(cluster, folder, kustomization):
 @pytest.mark.parametrize(
     ("folder", "components", "namespace"),
     [
-        ("manifests/overlays/default", ["lock-eviction", "repacking", "extended-resources"], SYSTEM),
+        (
+            "manifests/overlays/default",
+            ["lock-eviction", "repacking", "extended-resources", "pod-webhook"],
+            SYSTEM,
+        ),
         ("manifests/monitoring", [], SYSTEM),
         ("manifests/driver-nic", [], "sharing-affinity-drivers"),
         ("manifests/driver-fpga", [], "sharing-affinity-drivers-fpga"),

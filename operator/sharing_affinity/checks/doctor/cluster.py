@@ -40,7 +40,15 @@ async def check(
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
     from sharing_affinity.checks import extended_resources
-    from sharing_affinity.checks.doctor import autoscaling, drivers, installation, kueue, pods, policies
+    from sharing_affinity.checks.doctor import (
+        autoscaling,
+        drivers,
+        installation,
+        kueue,
+        pod_webhook,
+        pods,
+        policies,
+    )
     from sharing_affinity.engine import Options
     from sharing_affinity.inspection import leadership
 
@@ -52,6 +60,7 @@ async def check(
     options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("policies", policies.check(client, options))
     findings += await seen("webhook", installation.webhook(client))
+    findings += await seen(pod_webhook.CHECK, pod_webhook.check(client))
     if driver and account:
         findings.append(await _rights(client, driver, account))
     findings += await seen("drivers", drivers.drivers(client, driver, options))

@@ -102,6 +102,8 @@ CONFIG_MAPS: Final = Kind("ConfigMap", "v1", "configmaps", namespaced=True)
 EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
 NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
 SERVICES: Final = Kind("Service", "v1", "services", namespaced=True)
+POD_WEBHOOK: Final = "sharing-affinity-pod-webhook"
+"""The name of the pod webhook's Service, and of its other objects."""
 BUDGETS: Final = Kind("PodDisruptionBudget", "policy/v1", "poddisruptionbudgets", namespaced=True)
 PRIORITIES: Final = Kind("PriorityClass", "scheduling.k8s.io/v1", "priorityclasses")
 WITHOUT_PRIORITIES: Final = "unbound pods may keep their devices from more important pods"

@@ -99,6 +99,9 @@ class Known:
     def __len__(self) -> int:
         return len(self._objects)
 
+    def __contains__(self, key: tuple[str, str]) -> bool:
+        return key in self._objects
+
     def begin(self) -> None:
         """A list begins, or begins again."""
         self._unlisted = set(self._objects)

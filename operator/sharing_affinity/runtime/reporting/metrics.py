@@ -131,6 +131,13 @@ class Metrics:
             "Time from a decision to the end of its write.",
             (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10),
         )
+        self.pod_delay_seconds = self._histogram(
+            "pod_webhook_delay_seconds",
+            "Time for which the pod webhook delayed a pod, by result: decided, timeout, full (too many pods "
+            "were delayed) or paused (the operator did not allocate).",
+            (0.005, 0.025, 0.1, 0.25, 0.5, 1, 2),
+            "result",
+        )
         self.releases = self._counter(
             "releases", "Unused allocations that the operator released, by outcome.", "outcome"
         )

@@ -13,7 +13,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import Any, Final
-from weakref import WeakSet
+from weakref import WeakSet, WeakValueDictionary
 
 import structlog
 
@@ -58,6 +58,8 @@ class ClaimWrites:
         self._tasks: set[asyncio.Task[None]] = set()
         self._written: dict[str, asyncio.Future[bool]] = {}
         """By claim, whether its write has succeeded; kept until the engine knows."""
+        self.by_pod: WeakValueDictionary[str, asyncio.Future[bool]] = WeakValueDictionary()
+        """One of these futures for the UID of each pod. Those of a pod all end at the same time."""
         self._withdrawn: WeakSet[asyncio.Future[bool]] = WeakSet()
         self._releasing: set[str] = set()
         self._following: set[str] = set()
@@ -77,6 +79,7 @@ class ClaimWrites:
         needed = [self._written[uid] for uid in placed.after if uid in self._written]
         written = {write.uid: loop.create_future() for write in placed.writes}
         self._written |= written
+        self.by_pod[placed.pod_uid] = written[placed.writes[0].uid]
         self._start(self._place(placed, decision, priority, needed, written))
 
     def withdraw(self, uids: Iterable[str]) -> None:
