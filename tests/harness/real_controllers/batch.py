@@ -23,6 +23,7 @@ from harness.real_controllers.steps import SICK, WITH_LABELS, namespace_of
 from harness.real_controllers.timeline import timeline
 from harness.real_controllers.together.player import TogetherPlayer
 from harness.real_controllers.together.steps import draw
+from harness.real_controllers.webhook_states import state_of
 
 
 @dataclass
@@ -106,7 +107,7 @@ def _report(outcome, verbose, operator_faults, history, record):
     # An exception often names a pod, with its namespace in quotes.
     if faults or verbose or any(repr(namespace_of(history.seed)) in fault for fault in operator_faults):
         print(f"=== seed {history.seed}: devices of {history.slots} slots, {history.features}")
-        print(*faults, "steps:", sep="\n")
+        print(f"the pod webhook is {state_of(history.seed)}", *faults, "steps:", sep="\n")
         for step in history.steps:
             print(f"  {'in a move' if step.in_move else f'after {step.pause} beats'}: {step}")
         print("beat version", *timeline(record), f"=== end of seed {history.seed}", sep="\n")

@@ -2,6 +2,7 @@
 
 import asyncio
 from functools import partial
+from itertools import tee
 
 from harness.background import in_background
 from harness.real_controllers.clock import Clock
@@ -10,6 +11,7 @@ from harness.real_controllers.pace import BEAT
 from harness.real_controllers.player import NEIGHBOUR
 from harness.real_controllers.record import PLACEHOLDER, Record
 from harness.real_controllers.steps import namespace_of
+from harness.real_controllers.webhook_states import webhook_for
 from harness.week.feed import follow
 from sharing_affinity.api.placeholders import GROUP_LABEL
 from sharing_affinity.runtime.kube.client import Client
@@ -20,8 +22,11 @@ _WATCHED = {"Pod": "/api/v1/pods", "ResourceClaim": "/apis/resource.k8s.io/v1/re
 
 async def side_by_side(cluster, operator, histories, make_player, report, *, at_once):
     """Play each history, and call ``report`` with it and its record."""
-    histories = iter(histories)
-    async with Client(Login(str(cluster.kubeconfig))) as client:
+    histories, again = tee(histories)
+    async with (
+        webhook_for(cluster, [one.seed for one in again]),
+        Client(Login(str(cluster.kubeconfig))) as client,
+    ):
         clock = Clock(client, operator)
         kubelets, records = SlowKubelets(client, clock), {}
 
