@@ -9,8 +9,8 @@ controller manager have their default request limits; ``--raised-limits`` shows 
 paged list with decoding of the same claims, its memory, and what it costs when nothing happens.
 
 The cluster is a usual one: it has a PriorityClass, Deployments make the pods, and templates their claims.
-With ``--other``, the operators of other checkouts take their turns too, with their own rights and policies,
-and this checkout's libraries.
+The pod webhook is on. With ``--other``, the operators of other checkouts take their turns too: without that
+webhook, with their own rights and policies, and with this checkout's libraries.
 ``--admission`` adds the API server's time in admission policies, for pods that come one by one after a run.
 
 Targets: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for each pod;
@@ -35,7 +35,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from harness import image_python
+from harness import image_python, pod_webhook
 from harness.operator import ACCOUNT, MERGE, SUBNET, SYSTEM, Process, Site, eventually
 
 from bench._admission import policy_times
@@ -45,7 +45,7 @@ from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.runtime.kube.kinds import CLAIMS, METADATA, POOL_VIEWS
 from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.snapshot import pages
 
@@ -92,6 +92,7 @@ def main(argv: Sequence[str]) -> int:
         default=True,
         help=f"Deployments of {REPLICAS} with templates (default), or bare pods with named claims",
     )
+    parser.add_argument("--no-webhook", action="store_true", help="leave the pod webhook off")
     parser.add_argument("--no-priority-class", action="store_true", help="a cluster without a PriorityClass")
     parser.add_argument(
         "--other",
@@ -234,6 +235,25 @@ def running(
         operator.stop()
 
 
+def serve_webhook(cluster: Cluster, operator: Process) -> None:
+    """Turn the pod webhook on. The leader gets a pod to label, or it would keep trying."""
+    restricted = {
+        "allowPrivilegeEscalation": False,
+        "capabilities": {"drop": ["ALL"]},
+        "runAsNonRoot": True,
+        "seccompProfile": {"type": "RuntimeDefault"},
+    }
+    spec = {
+        "nodeName": "none",
+        "containers": [{"name": "main", "image": "none", "securityContext": restricted}],
+    }
+    local.wait_usable(cluster, SYSTEM)
+    pod = {"metadata": {"name": operator.identity}, "spec": spec}
+    cluster.request("POST", f"/api/v1/namespaces/{SYSTEM}/pods", pod)
+    pod_webhook.install(cluster)
+    eventually("the pod webhook to answer", partial(pod_webhook.answers, cluster), process=operator)
+
+
 async def until(what: str, probe: Callable[[], Any], operator: Process, seconds: float = 120) -> None:
     """Return when ``probe`` returns something true."""
     await asyncio.to_thread(eventually, what, probe, seconds, operator)
@@ -336,7 +356,11 @@ class Bench:
         await self.use_policies_of(other)
         named = [f"{SELF_TAINTING}={site.driver}"] if has_flag(other or ROOT, SELF_TAINTING) else []
         with running(self.cluster, self.args, other, named) if kind != "stock" else nullcontext() as operator:
+            if webhook := kind == "operator" and not self.args.no_webhook:
+                serve_webhook(self.cluster, operator)
             figures = await self.measure(site, operator)
+            if webhook:
+                pod_webhook.remove(self.cluster)
             if self.args.admission and operator is not None:
                 singles = (partial(self.single, site, self.args.pods + n) for n in range(SINGLES))
                 figures |= await policy_times(self.admin, singles)
@@ -347,6 +371,7 @@ class Bench:
             else:
                 await self.clear_without_controllers(site)
         site.close()
+        await self.delete(POOL_VIEWS.path)
         return figures
 
     async def single(self, site: Site, number: int) -> None:
@@ -419,6 +444,8 @@ class Bench:
         await self.create(before)
         if operator is not None:
             await until("the operator to allocate", operator.allocating, operator)
+            # Pools and slices get their first status at the start, which is no cost of a pod.
+            await until("the first statuses", partial(_has_statuses, site), operator)
         await asyncio.sleep(1.0)
         # Start before the first pod, or a slow watch would miss a fast scheduler.
         observer = await asyncio.create_subprocess_exec(
@@ -547,6 +574,10 @@ def cpu_seconds(pid: int) -> float:
     """CPU of one process so far, user and system."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def _has_statuses(site: Site) -> bool:
+    return all("status" in one for one in site.cluster.request("GET", METADATA.path)["items"])
 
 
 def _share(number: int) -> str:

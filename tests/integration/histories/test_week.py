@@ -15,6 +15,7 @@ from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 
 import pytest
+from harness import pod_webhook
 from harness.background import in_background
 from harness.operator import Process, eventually, install
 from harness.week.allocations import Allocations
@@ -80,9 +81,19 @@ def test_a_week_and_the_same_without_the_operator(scheduler_qps: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.measures
-@pytest.mark.parametrize("mode", ["evict", "off", None], ids=["evict", "off", "alone"])
-def test_a_busy_week(mode: str | None) -> None:
-    with started() as cluster, Operator(cluster, mode) if mode else nullcontext() as operator:
+@pytest.mark.parametrize(
+    ("mode", "webhook"),
+    [("evict", True), ("evict", False), ("off", False), (None, False)],
+    ids=["webhook", "evict", "off", "alone"],
+)
+def test_a_busy_week(mode: str | None, webhook: bool) -> None:
+    """kube-scheduler and the operator may both send 1,000 requests per second."""
+    limits = ("--kube-api-qps=1000", "--kube-api-burst=1000")
+    with (
+        started() as cluster,
+        Operator(cluster, mode, *limits) if mode else nullcontext() as operator,
+        pod_webhook.serving(cluster) if webhook else nullcontext(),
+    ):
         asyncio.run(play(cluster, 1, LONG, operator))
 
 
@@ -111,15 +122,15 @@ class Operator:
     """One operator with its shipped settings and a mode of preemption, in place of the Deployment that would
     start it again."""
 
-    def __init__(self, cluster: Cluster, mode: str) -> None:
-        self.mode = mode
+    def __init__(self, cluster: Cluster, mode: str, *flags: str) -> None:
+        self.mode, self._flags = mode, flags
         self._kubeconfig = install(cluster)
         if mode == "evict":
             allow_evictions(cluster)
         self.process = self._start()
 
     def _start(self) -> Process:
-        return Process(self._kubeconfig, "--log-level", "info", "--lock-preemption", self.mode)
+        return Process(self._kubeconfig, "--log-level", "info", "--lock-preemption", self.mode, *self._flags)
 
     def __enter__(self) -> Operator:
         eventually("the operator to allocate", self.process.allocating, process=self.process)
