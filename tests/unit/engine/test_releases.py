@@ -441,3 +441,13 @@ def test_searching_many_waiting_pods_takes_linear_time(monkeypatch: pytest.Monke
     monkeypatch.setattr(world._assumptions, "allocation_of", counted)
     assert reasons(w) == []
     assert looks <= 4 * pods
+
+
+def test_the_claim_of_a_pod_that_is_bound_to_its_nominated_node_is_not_examined_any_more() -> None:
+    w = placed()
+    node = w.engine.pinned_node(("default", "pod"))
+    change(w, "Pod", "pod", status={"nominatedNodeName": node})
+    change(w, "Pod", "pod", spec={"nodeName": node})
+    with mock.patch.object(releases, "is_own", wraps=releases.is_own) as examine:
+        assert reasons(w) == []
+    assert examine.call_count == 0

@@ -174,7 +174,8 @@ class PodTracker:
             self.note_idle(claim, now)
             if ended:
                 self.node_backoff.pod_ended(claim.meta.uid, pod.meta.uid)
-        return frozenset(hints.claim(*key) for key in keys) if ended or before.node else frozenset()
+        has_moved = before.node not in ("", _tie(pod).node)
+        return frozenset(hints.claim(*key) for key in keys) if ended or has_moved else frozenset()
 
     def _note_member(self, pod: Pod) -> Hints:
         named = [self._claims.get((pod.meta.namespace, c.claim)) for c in pod.claims if not c.not_needed]
@@ -439,12 +440,13 @@ class _Tie(NamedTuple):
 
     node: str = ""
     ended: bool = False
+    bound: bool = False
 
 
 def _tie(pod: Pod | None) -> _Tie:
     if pod is None:
         return _Tie()
-    return _Tie(pod.node_name or pod.nominated_node, pod.finished or pod.meta.deleting)
+    return _Tie(pod.node_name or pod.nominated_node, pod.finished or pod.meta.deleting, bool(pod.node_name))
 
 
 def _left(pod: Pod, node: str) -> Hints:
