@@ -24,9 +24,11 @@ import asyncio
 import time
 import uuid
 from collections import deque
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import islice
 from typing import Any, Final, TypeVar
 
@@ -57,6 +59,7 @@ from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Reporting, Shown, Views, Wanted
 from sharing_affinity.runtime.reporting.waits import Delays
+from sharing_affinity.runtime.routine import Routine, superseded
 from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
 from sharing_affinity.runtime.writes.lost_writes import LostWrites
 from sharing_affinity.runtime.writes.writer import Writer
@@ -72,6 +75,8 @@ BUSY_GATHER: Final = 0.020
 BURST: Final = 32
 BURST_GATHER: Final = 0.100
 """With this many writes in progress, pods wait for the API server anyway. Fewer turns then save CPU time."""
+ROUTINE_GATHER: Final = 0.100
+"""Seconds that routine changes and confirmations may wait for a turn (:mod:`routine`)."""
 BACKLOG: Final = 500
 """Changes that may wait for the engine. Each holds a decoded object of tens of KiB."""
 RELEASES: Final = 0.5
@@ -89,6 +94,7 @@ log = structlog.get_logger("controller")
 class _Changes:
     kind: Kind
     changes: list[Change]
+    is_routine: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +102,7 @@ class _Question:
     question: Callable[[Engine], Any]
     answer: asyncio.Future[Any]
     can_wait: bool = False
+    is_routine: bool = False
 
 
 _Item = _Changes | _Question
@@ -168,6 +175,7 @@ class Controller:
         self._inbox: asyncio.Queue[_Item | None] = asyncio.Queue(200)
         self._items: deque[_Item] = deque()
         """Items from the inbox that are not applied yet."""
+        self._routine = Routine()
         self._backlog = 0
         self._applied = asyncio.Event()
         self.turned_at = clock()
@@ -210,9 +218,10 @@ class Controller:
             clock=clock,
             stopping=self._stopping,
             leads=self._leads,
+            confirm=partial(self._ask, can_wait=False, is_routine=True),
         )
         self.take_over = TakeOver(lead, self.ask, self.writes, self.reporting, self._feeds, wall)
-        self.delayed_pods = DelayedPods(self.writes.by_pod, self._may_decide, self.poke)
+        self.delayed_pods = DelayedPods(self.writes.by_pod, self._may_decide, self.poke, self._routine.placed)
 
     def add_feed(self, feed: Reflector) -> None:
         """Add a watch, before `run`."""
@@ -223,7 +232,7 @@ class Controller:
 
     async def deliver(self, kind: Kind, changes: list[Change]) -> None:
         """Pass changes of one watch, in order. Waits while the engine is behind, to slow down the watch."""
-        await self._inbox.put(_Changes(kind, changes))
+        await self._inbox.put(_Changes(kind, changes, len(changes) == 1 and changes[0] in self._routine))
         self._backlog += len(changes)
         while self._backlog > BACKLOG:
             self._applied.clear()
@@ -245,9 +254,9 @@ class Controller:
             found += step
         return found
 
-    async def _ask(self, question: Callable[[Engine], T], *, can_wait: bool) -> T:
+    async def _ask(self, question: Callable[[Engine], T], *, can_wait: bool, is_routine: bool = False) -> T:
         answer: asyncio.Future[T] = asyncio.get_running_loop().create_future()
-        await self._inbox.put(_Question(question, answer, can_wait))
+        await self._inbox.put(_Question(question, answer, can_wait, is_routine))
         return await answer
 
     def tell(self, notices: Iterable[Notice]) -> None:
@@ -267,7 +276,7 @@ class Controller:
 
     def poke(self) -> None:
         """Take a turn now, although no object has changed."""
-        if self._inbox.empty():
+        if not self._inbox.full():
             self._inbox.put_nowait(None)
 
     def pause(self, seconds: float, problem: str) -> None:
@@ -381,41 +390,59 @@ class Controller:
         return not self._stopping.is_set() and not self.obstacles()
 
     async def _collect(self) -> None:
-        """Take all items from the inbox. Wait for one if there is nothing else to do."""
-        if not self._items and self._inbox.empty():
-            rest = self.spare_time.rest()
-            pause = min(1.0, rest) if self._postponed else 1.0
-            if self._remaining and not self._listing:
-                pause = 0.0
-            elif self._may_decide():
-                pause = min(pause, self._next_at - self._wall())
-                if not self.writes.busy:  # views wait for the writes
-                    pause = min(pause, max(rest, self.reporting.rests()))
-            if pause > 0:
-                try:
-                    # On Python 3.11, wait_for can swallow a cancellation if an item arrives at the same time.
-                    # Then the process would never end.
-                    async with asyncio.timeout(pause):
-                        self._take(await self._inbox.get())
-                except TimeoutError:
-                    return
-        while not self._inbox.empty():
-            self._take(self._inbox.get_nowait())
+        """Take all items from the inbox. If there is nothing else to do, wait for one that is not routine."""
+        is_urgent = bool(self._items)
+        if self._take_all() or is_urgent or (pause := self._idle_time()) <= 0:
+            return
+        now = asyncio.get_running_loop().time
+        until = now() + pause
+        # On Python 3.11, wait_for can swallow a cancellation if an item arrives at the same time. Then the
+        # process would never end.
+        with suppress(TimeoutError):
+            if not self._items:
+                async with asyncio.timeout_at(until):
+                    is_urgent = self._take(await self._inbox.get())
+            if not is_urgent:
+                async with asyncio.timeout_at(min(until, now() + ROUTINE_GATHER)):
+                    while not self._take(await self._inbox.get()):
+                        pass
+        self._take_all()
 
-    def _take(self, item: _Item | None) -> None:
+    def _idle_time(self) -> float:
+        """Seconds until the next turn, if nothing changes."""
+        if self._remaining and not self._listing:
+            return 0.0
+        rest = self.spare_time.rest()
+        pause = min(1.0, rest) if self._postponed else 1.0
+        if self._may_decide():
+            pause = min(pause, self._next_at - self._wall())
+            if not self.writes.busy:  # views wait for the writes
+                pause = min(pause, max(rest, self.reporting.rests()))
+        return pause
+
+    def _take_all(self) -> bool:
+        is_urgent = False
+        while not self._inbox.empty():
+            is_urgent |= self._take(self._inbox.get_nowait())
+        return is_urgent
+
+    def _take(self, item: _Item | None) -> bool:
+        """Keep an item for the next turn. Returns whether that turn has to begin now."""
         if item is not None:
             self._items.append(item)
+        return item is None or not item.is_routine
 
     # In the engine's thread.
 
     def _work(self, items: tuple[_Item, ...], orders: _Orders) -> _Result:
         result, engine = _Result(), self._engine
-        until = self._clock() + SLICE
-        for item in items:
+        until, skipped = self._clock() + SLICE, _superseded(items)
+        for index, item in enumerate(items):
             if isinstance(item, _Changes):
                 if self._later and ListBegun() in item.changes:
                     self._answer_later(result, float("inf"))  # they were asked about a consistent state
-                self._apply(item)
+                if index not in skipped:
+                    self._apply(item)
             elif item.can_wait:
                 self._later.append(item)
             else:
@@ -513,13 +540,15 @@ class Controller:
         self._remaining, self._next_at, self._postponed = result.remaining, result.next_at, result.postponed
         (self.wants_workloads.set if result.wants_workloads else self.wants_workloads.clear)()
         (self.wants_costs.set if result.wants_costs else self.wants_costs.clear)()
-        self._metrics.extractor_evaluations.inc(result.evaluations)
+        if result.evaluations:
+            self._metrics.extractor_evaluations.inc(result.evaluations)
         for seconds in result.durations:
             self._metrics.decision_seconds.observe(seconds)
         self.reporting.changed(result.changes)
         self.reporting.noticed(result.notices, leading=self._leads())
         if result.shown is not None:
             self.reporting.show(result.shown)
+        self._routine.follow(result.decided, self._clock())
         may_write = self._may_decide()
         for decided in result.decided:
             if isinstance(decided.decision, Placed):
@@ -563,6 +592,17 @@ class _Stopwatch:
             self._durations.append(now - self._started)
         self._started = now
         return now < self._until
+
+
+def _superseded(items: Sequence[_Item]) -> set[int]:
+    """The indexes of the changes that need not be applied. A question gets all earlier changes."""
+    changes: dict[int, Change] = {}
+    for index, item in enumerate(items):
+        if isinstance(item, _Changes) and item.is_routine:
+            changes[index] = item.changes[0]
+        elif isinstance(item, _Question) and not item.is_routine:
+            break
+    return superseded(changes)
 
 
 def _topics(items: Iterable[_Item], result: _Result) -> set[Hashable]:

@@ -7,7 +7,7 @@ are bounded. A pod that is let go early only fails once in kube-scheduler, as it
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any, Final
 
 from sharing_affinity.engine import PodKey
@@ -31,8 +31,10 @@ class DelayedPods:
         writing: Mapping[str, asyncio.Future[Any]],
         allocates: Callable[[], bool],
         take_turn: Callable[[], None],
+        placed: Container[str] = (),
     ) -> None:
-        """``writing`` has the writes in progress, by the UID of their pod."""
+        """``writing`` has the writes in progress, by the UID of their pod. ``placed`` pods need no turn."""
+        self._placed = placed
         self._writing, self._allocates, self._take_turn = writing, allocates, take_turn
         self._delayed = 0
         self.undecided: dict[asyncio.Future[None], tuple[PodKey, str]] = {}
@@ -47,7 +49,7 @@ class DelayedPods:
         began, decision = loop.time(), loop.create_future()
         self._delayed += 1
         try:
-            if uid not in self._writing:
+            if uid not in self._writing and uid not in self._placed:
                 self.undecided[decision] = pod, uid
                 self._take_turn()
                 async with asyncio.timeout_at(began + DECISION):

@@ -51,7 +51,10 @@ class ClaimWrites:
         clock: Callable[[], float],
         stopping: asyncio.Event,
         leads: Callable[[], bool],
+        confirm: Ask,
     ) -> None:
+        """``confirm`` replaces ``ask`` after a success, which the engine need not hear at once."""
+        self._confirm = confirm
         self._writer, self._ask, self._pause, self._lost = writer, ask, pause, lost
         self._reporting, self._metrics = reporting, metrics
         self._clock, self._stopping, self._leads = clock, stopping, leads
@@ -165,12 +168,12 @@ class ClaimWrites:
                 self._failed(placed, write, result, decision)
             elif write.warm or write.cold:
                 self._metrics.count_starts(warm=write.warm, cold=write.cold)
-        await self._ask(lambda engine: _end(engine, placed.writes, results))
+        if is_stored := all(result.outcome is Outcome.WRITTEN for result in results):
+            self._reporting.allocated(placed, decision)
+        await (self._confirm if is_stored else self._ask)(lambda engine: _end(engine, placed.writes, results))
         for uid, future in written.items():
             if self._written.get(uid) is future:
                 del self._written[uid]
-        if all(result.outcome is Outcome.WRITTEN for result in results):
-            self._reporting.allocated(placed, decision)
 
     async def _write(self, write: ClaimWrite, written: asyncio.Future[bool], priority: int) -> Result:
         try:
