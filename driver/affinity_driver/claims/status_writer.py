@@ -211,4 +211,13 @@ class StatusWriter:
                 "or allocated by sharing-affinity are",
             )
             return "unpatchable"
+        refused = re.findall(r'resourceclaims\.resource\.k8s\.io "([^"]+)" is forbidden', error.message)
+        if error.code == 422 and refused and self.driver not in refused:
+            self.events.warn_claim(
+                claim,
+                "StatusUnpatchable",
+                f"driver {self.driver} cannot write status.devices: a patch would change the data of driver "
+                f"{refused[0]}, which is not formatted as Go writes JSON with sorted keys",
+            )
+            return "unpatchable"
         raise error

@@ -177,6 +177,20 @@ def test_claims_that_the_server_cannot_patch_are_reported(nic: NodeDriver) -> No
     wait_for("counted", lambda: outcome(nic, "unpatchable") == 1)
 
 
+def test_the_data_of_another_driver_is_not_mistaken_for_a_missing_permission(nic):
+    claim = nic.claim("a")
+    path, status = f"{path_of(claim)}/status", claim["status"]
+    other = {"driver": "other.example.com", "pool": "pool", "device": "device"}
+    results = status["allocation"]["devices"]["results"]
+    results.append({**other, "request": results[0]["request"]})
+    status["devices"] = [{**other, "data": {"b": 1, "a": 2}}]
+    for step in ({}, status):
+        nic.cluster.request("PUT", path, nic.cluster.request("GET", path) | {"status": step})
+
+    assert nic.kubelet.prepare(claim)[claim["metadata"]["uid"]].error == ""
+    assert "the data of driver other.example.com" in event(nic, claim, "StatusUnpatchable")
+
+
 def test_a_missing_permission_for_the_status_fails_no_prepare(nic: NodeDriver) -> None:
     role = nic.cluster.request("GET", ROLE)
     rules = [rule for rule in role["rules"] if rule["resources"] != ["resourceclaims/driver"]]
