@@ -60,7 +60,7 @@ class NoticeReason(StrEnum):
     """Reasons of Events that do not come from a decision about a pod."""
 
     ALLOCATION_REJECTED = "AllocationRejected"
-    """On a pod: the API server refuses the allocation."""
+    """On a pod: the API server refuses the allocation, or the removal of a guard."""
     FENCE_BREACHED = "FenceBreached"
     """On a claim: another allocator allocated a fenced device."""
     MISPLACED = "Misplaced"

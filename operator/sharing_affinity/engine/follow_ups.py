@@ -7,8 +7,9 @@ for a moment (:mod:`marks`). This is repeated a few times, because kube-schedule
 **The guard.** kube-scheduler clears an allocation when an attempt fails, also if the pod only waits for its
 victims or its gang. So such a claim is reserved for a guard instead of the pod. Before the bind,
 kube-scheduler has to add the pod, and an admission policy removes the guard in that write. So no driver finds
-both. The operator removes a guard if that policy is missing, if no pod waits, if kube-scheduler does not
+both. The operator removes a guard that this policy has left, or if no pod waits, if kube-scheduler does not
 preempt, or after some time without a nomination. The pod that the guard stands for then gets the reservation.
+A guard that outlasts several attempts is reported.
 
 In a cluster with PriorityClasses, and while kube-scheduler is behind, every pod outside a PodGroup gets a
 guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler has
@@ -30,13 +31,15 @@ from typing import Final
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.marks import GUARD
+from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.state.versions import older
-from sharing_affinity.engine.types import FollowUp, Placed, Step
+from sharing_affinity.engine.types import FollowUp, Notice, Placed, Step
 
 MAX_WAKES: Final = 6
+_UNREPORTED_ATTEMPTS: Final = 3
 
 _Needed = Iterator[tuple[FollowUp, float]]
 """Steps, each with the seconds for which it has to be needed before it is taken."""
@@ -67,6 +70,8 @@ class FollowUps:
                 found.append(step)
                 if step.cleared and step.step is not Step.CHECK and not times:
                     self._allow_same_node(step, now)
+                if step.step is Step.UNGUARD and times >= _UNREPORTED_ATTEMPTS:
+                    self._report_guard(self._state.claims[step.namespace, step.name])
                 due, times = now + durations.INITIAL_FOLLOW_UP_BACKOFF * 2 ** min(times, 6), times + 1
             self._tries[key] = (due, times)
         return tuple(found)
@@ -86,6 +91,17 @@ class FollowUps:
         node = state.node_backoff.cleared[claim.meta.uid].node
         state.node_backoff.allow(state.pods[step.namespace, step.name], node, now)
         state.pending.happened([hints.claim(*claim.key)])
+
+    def _report_guard(self, claim: Claim) -> None:
+        """The claim gets an Event too, because its pod may be gone. ``doctor`` reads that one."""
+        state, reason = self._state, NoticeReason.ALLOCATION_REJECTED
+        message = (
+            f"the operator cannot remove {GUARD} from status.reservedFor of claim {claim.meta.name}, so the "
+            'claim keeps its devices. For the cause, look for "follow-up failed" in the log of the operator'
+        )
+        state.notices.append(Notice(reason, "ResourceClaim", *claim.key, message, claim.meta.uid))
+        for pod in state.live_pods(claim):
+            state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
 
     def _wakes(self) -> _Needed:
         state = self._state

@@ -180,3 +180,12 @@ def test_a_late_check_does_not_end_a_later_cool_down():
     w.engine.checked(check)
     w.show(o.node(taints=[{"key": "closed", "effect": "NoSchedule"}]))
     assert node(w) is None
+
+
+def test_a_guard_that_outlasts_three_attempts_is_reported():
+    w = guarded([guard_for(POD), POD])
+    assert steps(w, 7) == [Step.UNGUARD] * 3
+    assert not w.engine.notices()
+
+    assert steps(w, 1) == [Step.UNGUARD]
+    assert [notice.kind for notice in w.engine.notices()] == ["ResourceClaim", "Pod"]

@@ -43,6 +43,7 @@ async def check(
     from sharing_affinity.checks.doctor import (
         autoscaling,
         drivers,
+        guards,
         installation,
         kueue,
         pod_webhook,
@@ -64,6 +65,7 @@ async def check(
     if driver and account:
         findings.append(await _rights(client, driver, account))
     findings += await seen("drivers", drivers.drivers(client, driver, options))
+    findings += await seen("guards", guards.check(client))
     findings += await seen("cordons", _cordons(client, driver))
     findings += await seen(extended_resources.CHECK, extended_resources.check(client))
     findings += await extended_resources.lost_labels(client)
