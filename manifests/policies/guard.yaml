@@ -27,6 +27,9 @@ spec:
       expression: >-
         [oldObject, object].all(claim, claim.?status.?reservedFor.orValue([]).exists(c, c.uid == 'sharing-affinity-guard')) &&
         object.status.reservedFor.size() > oldObject.status.reservedFor.size()
+    # A mutation could change the bytes of a driver's data, and kube-scheduler's write would then be refused.
+    - name: no-driver-has-written-data
+      expression: object.status.?devices.orValue([]).all(device, !has(dyn(device).data))
   mutations:
     - patchType: JSONPatch
       jsonPatch:

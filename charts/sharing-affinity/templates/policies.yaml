@@ -17,6 +17,8 @@ spec:
   matchConditions:
   - expression: '[oldObject, object].all(claim, claim.?status.?reservedFor.orValue([]).exists(c, c.uid == ''sharing-affinity-guard'')) && object.status.reservedFor.size() > oldObject.status.reservedFor.size()'
     name: a-consumer-joins-the-guard
+  - expression: object.status.?devices.orValue([]).all(device, !has(dyn(device).data))
+    name: no-driver-has-written-data
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}

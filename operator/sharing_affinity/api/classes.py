@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import json
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sharing_affinity.api import names
+from sharing_affinity.api.json_numbers import as_in_go
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.reader import Reader
 
@@ -71,7 +72,16 @@ _compact: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).en
 
 
 def read_configs(reader: Reader, source: str, unsupported: list[str]) -> tuple[DeviceConfig, ...]:
-    return reader.many("config", lambda r: read_config(r, source, unsupported))
+    """Read the configs of a spec, with numbers as its allocation will have them.
+
+    Both must give the same keys, and CEL tells ``1.0`` from ``1``.
+    """
+    return reader.many("config", lambda r: _as_allocated(read_config(r, source, unsupported)))
+
+
+def _as_allocated(config: DeviceConfig) -> DeviceConfig:
+    text = as_in_go(config.text)
+    return config if text == config.text else replace(config, text=sys.intern(text))
 
 
 def read_config(reader: Reader, source: str, unsupported: list[str]) -> DeviceConfig:

@@ -260,7 +260,12 @@ class Remover:
     async def _remove(self, leftover: Leftover) -> str:
         meta = leftover.raw["metadata"]
         if marks.GUARD in _consumers(leftover.raw):
-            raw = await self._writer.unguard(leftover.raw, for_pod=leftover.action is not Action.FREE)
+            raw = await self._writer.unguard(
+                meta["namespace"],
+                meta["name"],
+                version=meta["resourceVersion"],
+                for_pod=leftover.action is not Action.FREE,
+            )
             leftover, meta = dataclasses.replace(leftover, raw=raw), raw["metadata"]
         match leftover.action:
             case Action.KEEP:

@@ -35,7 +35,7 @@ from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime import preflight
 from sharing_affinity.runtime.kube import wire
 from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import NoAnswerError
+from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS, Kind
 from sharing_affinity.runtime.kube.login import Login
 from sharing_affinity.runtime.kube.outcome import Outcome
@@ -235,9 +235,15 @@ async def test_a_guard_goes_ahead_of_the_request_limit(client, claims, before, a
     await pacer.wait()
     writer = Writer(client, budget=lambda: 60, pacer=pacer, new_id=str, random=random.Random(1))
     claim = claims.create("c")
+    # kube-controller-manager would remove the entry of a pod that does not exist.
+    spec = {"containers": [{"name": "main", "image": "none"}], "schedulerName": "nobody"}
+    pods = replace(PODS, within=claims.namespace).path
+    pod = claims.cluster.request("POST", pods, {"metadata": {"name": POD["name"]}, "spec": spec})
+    before, after = json.loads(json.dumps([before, after]).replace(USER, pod["metadata"]["uid"]))
     status = {"allocation": order(claim).allocation, "reservedFor": before}
+    claims.patch("c/status", {"status": status})
 
-    stored = await asyncio.wait_for(writer.unguard(claim | {"status": status}, urgent=True), 60)
+    stored = await asyncio.wait_for(writer.unguard(claims.namespace, "c", urgent=True), 60)
 
     assert stored["status"].get("reservedFor") == after
 
@@ -248,7 +254,16 @@ async def test_the_guard_of_a_deleted_claim_goes(client, claims):
     assert claims.get("c")["status"]["reservedFor"] == [guard_for(POD)]
     claims.delete("c")
 
-    assert "reservedFor" not in (await writer.unguard(claims.get("c")))["status"]
+    assert "reservedFor" not in (await writer.unguard(claims.namespace, "c"))["status"]
+
+
+async def test_the_guard_of_another_version_stays(client, claims):
+    writer = make_writer(client)
+    written = await writer.write(replace(order(claims.create("c")), reserved_for=POD, guarded=True))
+    claims.touch("c")
+
+    with pytest.raises(ApiError, match="the claim has changed"):
+        await writer.unguard(claims.namespace, "c", version=written.resource_version)
 
 
 async def test_a_claim_that_changed_since_the_decision_is_a_conflict(client: Client, claims: Claims) -> None:

@@ -22,6 +22,7 @@ from typing import Any, Final
 import aiohttp
 
 from sharing_affinity.api.decoding import decode
+from sharing_affinity.api.json_numbers import as_in_go
 from sharing_affinity.kubeconfig import AccessError as AccessError
 from sharing_affinity.runtime.kube.connections import UnreachableError, open_session
 from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError, error_of
@@ -95,17 +96,18 @@ class Client:
         params: Mapping[str, str] | None = None,
         body: Any = None,
         content_type: str = JSON,
+        accept: str = "",
         within: float | None = None,
         decoder: Callable[[bytes], Any] = decode,
     ) -> Any:
-        """Send a request with JSON in ``body`` and return the decoded answer.
+        """Send a request and return the decoded answer. ``body`` is sent as JSON, unless it is bytes.
 
         ``within`` is the deadline in seconds, including the time to connect. Raises `ApiError` and
         `NoAnswerError`. After a 401 the request is repeated once with new credentials.
         """
-        data = None if body is None else _encode(method, path, body)
+        data = body if body is None or isinstance(body, bytes) else _encode(method, path, body)
         text = await self.exchange(
-            method, path, data, params=params, content_type=content_type, within=within
+            method, path, data, params=params, content_type=content_type, accept=accept, within=within
         )
         try:
             return decoder(text) if text else None
@@ -257,7 +259,7 @@ def _seconds(header: str) -> float:
 
 
 def _encode(method: str, path: str, body: Any) -> bytes:
-    """Encode JSON as Go does: sorted keys, no spaces, some characters escaped.
+    """Encode JSON as Go does: sorted keys, no spaces, some characters escaped, Go's numbers.
 
     The API server stores the opaque parameters of an allocation as the bytes that were sent. If Go would
     encode them differently, it refuses every later patch of the claim's status, for example the driver's
@@ -265,7 +267,7 @@ def _encode(method: str, path: str, body: Any) -> bytes:
     """
     try:
         # Python reads 1e400 as infinity, which JSON cannot contain.
-        text = _ENCODER.encode(body)
+        text = as_in_go(_ENCODER.encode(body))
         for character, escaped in _ESCAPES.items():  # they occur within strings only
             text = text.replace(character, escaped)
         return text.encode()

@@ -1,12 +1,11 @@
-"""Changes the metadata of an object without changing any byte of its spec.
+"""Changes the metadata or the consumers of a claim without changing any other byte.
 
-The API server stores the opaque parameters of a claim byte for byte. An update has to return the same bytes,
-or the spec counts as changed, which is forbidden. JSON cannot guarantee that: ``<`` becomes ``\\u003c``,
-``ü`` may become ``\\u00fc``, and ``1.10`` becomes ``1.1``. Every kind of PATCH fails on a claim with an ``&``
-in its parameters, because the server itself converts the object to JSON. The protobuf form of Kubernetes has
-the original bytes. So if a patch is refused for this reason, the object is read and written in that form.
+The API server stores opaque parameters and a driver's ``status.devices[].data`` byte for byte. An update has
+to return the same bytes, or they count as changed, which is forbidden. JSON cannot guarantee that: spaces are
+lost, ``<`` becomes ``\\u003c``, and ``1.10`` becomes ``1.1``. No kind of PATCH can either, because the server
+itself converts the object to JSON. The protobuf form of Kubernetes has the original bytes.
 
-Only the numbers of a few fields of ObjectMeta are needed. All other fields are copied as bytes.
+Only the numbers of a few fields are needed. All other fields are copied as bytes.
 """
 
 from __future__ import annotations
@@ -25,8 +24,15 @@ _METADATA: Final = 1
 # ObjectMeta
 _UID: Final = 5
 _RESOURCE_VERSION: Final = 6
+_DELETION_TIMESTAMP: Final = 9
 _ANNOTATIONS: Final = 12
 _FINALIZERS: Final = 14
+# ResourceClaim
+_STATUS: Final = 3
+# ResourceClaimStatus
+_RESERVED_FOR: Final = 2
+# ResourceClaimConsumerReference
+_CONSUMER: Final = {"apiGroup": 1, "resource": 3, "name": 4, "uid": 5}
 
 _VARINT: Final = 0
 _BYTES: Final = 2
@@ -75,10 +81,34 @@ def with_metadata(body: bytes, annotations: Mapping[str, str | None], finalizers
     return _replace_raw(body, _replace(_raw_of(body), _METADATA, metadata))
 
 
+def is_deleted(body: bytes) -> bool:
+    """Check whether the object has a deletionTimestamp."""
+    return bool(_part(_metadata_of(_raw_of(body)), _DELETION_TIMESTAMP))
+
+
+def read_consumers(body: bytes) -> list[dict[str, str]]:
+    """Read ``status.reservedFor`` of a claim."""
+    return [
+        {key: text.decode() for key, field in _CONSUMER.items() if (text := _part(entry, field))}
+        for number, entry, _ in _fields(_part(_raw_of(body), _STATUS))
+        if number == _RESERVED_FOR
+    ]
+
+
+def with_consumers(body: bytes, consumers: Sequence[Mapping[str, str]]) -> bytes:
+    """Return the claim with exactly these entries in ``status.reservedFor``."""
+    raw = _raw_of(body)
+    status = _without(_part(raw, _STATUS), _RESERVED_FOR)
+    for consumer in consumers:
+        entry = b"".join(_field(_CONSUMER[key], text.encode()) for key, text in consumer.items())
+        status += _field(_RESERVED_FOR, entry)
+    return _replace_raw(body, _replace(raw, _STATUS, status))
+
+
 def _raw_of(body: bytes) -> bytes:
     if not body.startswith(_MAGIC):
         raise ValueError("not an object in Kubernetes' protobuf form")
-    return next((value for number, value, _ in _fields(body[len(_MAGIC) :]) if number == _RAW), b"")
+    return _part(body[len(_MAGIC) :], _RAW)
 
 
 def _replace_raw(body: bytes, raw: bytes) -> bytes:
@@ -86,12 +116,19 @@ def _replace_raw(body: bytes, raw: bytes) -> bytes:
 
 
 def _metadata_of(raw: bytes) -> bytes:
-    return next((value for number, value, _ in _fields(raw) if number == _METADATA), b"")
+    return _part(raw, _METADATA)
+
+
+def _part(message: bytes, number: int) -> bytes:
+    return next((value for found, value, _ in _fields(message) if found == number), b"")
+
+
+def _without(message: bytes, number: int) -> bytes:
+    return b"".join(whole for found, _, whole in _fields(message) if found != number)
 
 
 def _replace(message: bytes, number: int, value: bytes) -> bytes:
-    rest = b"".join(whole for found, _, whole in _fields(message) if found != number)
-    return _field(number, value) + rest
+    return _field(number, value) + _without(message, number)
 
 
 def _entry(value: bytes) -> tuple[str, str]:

@@ -19,6 +19,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
+from sharing_affinity.runtime.kube import wire
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import NoAnswerError, RestoredError
 from sharing_affinity.runtime.kube.kinds import CLAIMS
@@ -60,7 +61,7 @@ class ClaimsClient(Client):
         delivered = next((feed.delivered for feed in self._feeds if feed.kind is CLAIMS), 0)
         answer = await super().request(method, path, **options)
         if method != "GET" and "/resourceclaims/" in path:
-            version, before = (claim["metadata"]["resourceVersion"] for claim in (answer, options["body"]))
+            version, before = _version(answer), _version(options["body"])
             # The answer to a write without an effect has the previous version.
             if version != before and int(version) <= delivered and not self._failed.done():
                 sign = f"a claim was written at resourceVersion {version}, after {delivered} had been read"
@@ -83,3 +84,9 @@ class ClaimsClient(Client):
             if not self._lease.leading:
                 raise NoAnswerError("the lease ran out while this machine was paused", sent=False)
             await asyncio.sleep(0.05)
+
+
+def _version(claim: Any) -> str:
+    if isinstance(claim, bytes):
+        return wire.read_metadata(claim).resource_version
+    return str(claim["metadata"]["resourceVersion"])

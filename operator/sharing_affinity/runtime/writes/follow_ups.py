@@ -35,9 +35,7 @@ async def follow_up(order: FollowUp, writer: Writer, ask: Ask) -> None:
                     await _unmark(order, writer, pod)
             case Step.UNGUARD:
                 # A driver may be about to read the claim.
-                path = CLAIMS.item(order.namespace, order.name)
-                claim = await writer.send(order.namespace, "GET", path, urgent=True)
-                await writer.unguard(claim, urgent=True)
+                await writer.unguard(order.namespace, order.name, urgent=True)
             case Step.CHECK:
                 if not await _is_at_rest(order, writer):
                     return

@@ -14,6 +14,7 @@ Each namespace has a limit of concurrent writes. So a slow webhook for one names
 others. Within a namespace, allocations go by priority (:mod:`slots`).
 
 Claims are raw JSON here, so that unknown fields and the nulls of opaque parameters are returned unchanged.
+A stored allocation and the status of drivers are sent back only in protobuf form (:mod:`wire`).
 """
 
 from __future__ import annotations
@@ -31,7 +32,6 @@ import structlog
 
 from sharing_affinity.api import marks, names, quantity
 from sharing_affinity.api import record as records
-from sharing_affinity.api.decoding import decode
 from sharing_affinity.engine import ClaimWrite, Release
 from sharing_affinity.runtime.kube import wire
 from sharing_affinity.runtime.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
@@ -161,21 +161,26 @@ class Writer:
         changed) or `NoAnswerError`."""
         await self._drop_record(claim, list(claim["metadata"].get("finalizers") or ()))
 
-    async def unguard(self, claim: Mapping[str, Any], *, for_pod: bool = True, urgent: bool = False) -> Any:
-        """Remove the guard from this version of a claim, and return the claim. Raises as `send` does.
+    async def unguard(
+        self, namespace: str, name: str, *, version: str = "", for_pod: bool = True, urgent: bool = False
+    ) -> Any:
+        """Remove the guard from a claim. Returns the claim, or None if it had no guard. Raises as `send`
+        does, with 409 if the claim is no longer at a given ``version``.
 
         With ``for_pod``, the pod that the guard stands for takes its place.
         """
-        meta, status = claim["metadata"], claim.get("status") or {}
-        consumers = status.get("reservedFor") or []
+        send, path = partial(self.send, namespace, urgent=urgent), CLAIMS.item(namespace, name)
+        claim = await send("GET", path, accept=wire.MEDIA_TYPE, decoder=bytes)
+        if version:
+            _require_version(claim, version)
+        consumers = wire.read_consumers(claim)
         kept = [entry for entry in consumers if entry["uid"] != marks.GUARD]
         if kept == consumers:
-            return claim
-        if for_pod and "deletionTimestamp" not in meta:  # the API server lets none join such a claim
+            return None
+        if for_pod and not wire.is_deleted(claim):  # the API server lets none join such a claim
             kept += marks.stood_for(consumers)
-        path = CLAIMS.item(meta["namespace"], meta["name"], "status")
-        body = {**claim, "status": {**status, "reservedFor": kept}}
-        return await self.send(meta["namespace"], "PUT", path, urgent=urgent, body=body)
+        body = wire.with_consumers(claim, kept)
+        return await send("PUT", f"{path}/status", body=body, content_type=wire.MEDIA_TYPE)
 
     async def send(
         self, namespace: str, method: str, path: str, *, urgent: bool = False, **options: Any
@@ -212,10 +217,10 @@ class Writer:
         found = await self._step(partial(self._fetch, order.namespace, order.name))
         if found is None or found["metadata"]["uid"] != order.uid:
             return Result(order.uid, Outcome.GONE)
-        status = dict(found.get("status") or {})
+        status = found.get("status") or {}
         if found["metadata"]["resourceVersion"] != order.resource_version or not status.get("allocation"):
             return Result(order.uid, Outcome.CONFLICT, "the claim has changed")
-        reservations = status.pop("reservedFor", None) or []
+        reservations = status.get("reservedFor") or []
         gives_way, guarded = order.node is not None, bool(marks.stood_for(reservations))
         if not guarded and (gives_way or any(entry["uid"] not in order.pods for entry in reservations)):
             return Result(order.uid, Outcome.CONFLICT, "the claim is in use")
@@ -229,12 +234,23 @@ class Writer:
                     await self._reset_refusal(order.namespace, name, pod)
         if gives_way:
             found = await self._step(partial(self._note_release, found, order))
-        if gives_way or not reservations:
-            del status["allocation"]
-        written = await self._step(lambda within: self._put_status({**found, "status": status}, within))
+        elif reservations:
+            await self._unreserve(order)
+            return Result(order.uid, Outcome.WRITTEN, "reservation removed")
+        written = await self._step(partial(self._deallocate, found))
         if not reservations:
             await self._remove_record(written)
-        return Result(order.uid, Outcome.WRITTEN, "reservation removed" if "allocation" in status else "")
+        return Result(order.uid, Outcome.WRITTEN)
+
+    async def _unreserve(self, order: Release) -> None:
+        path = CLAIMS.item(order.namespace, order.name)
+        claim = await self._step(partial(self._fetch_bytes, path, order.resource_version))
+        await self._step(partial(self._put_bytes, f"{path}/status", wire.with_consumers(claim, ())))
+
+    async def _deallocate(self, claim: Mapping[str, Any], within: float) -> Any:
+        ending = ("allocation", "reservedFor", "devices")
+        status = {key: value for key, value in claim["status"].items() if key not in ending}
+        return await self._put_status({**claim, "status": status}, within)
 
     async def _reset_refusal(self, namespace: str, name: str, pod: Mapping[str, Any]) -> None:
         """Make sure that the next refusal of a pod shows. The cool-down of its claim ends with that."""
@@ -266,10 +282,8 @@ class Writer:
             return Result(order.uid, Outcome.WRITTEN, "", version)
         message = "the API server dropped " + ", ".join(lost) + ": a feature gate that is needed is off"
         log.error("fields dropped", claim=f"{order.namespace}/{order.name}", fields=lost)
-        ours = ("allocation", "reservedFor")
-        status = {key: value for key, value in (stored.get("status") or {}).items() if key not in ours}
         try:
-            cleared = await self._step(lambda within: self._put_status({**stored, "status": status}, within))
+            cleared = await self._step(partial(self._deallocate, stored))
             await self._remove_record(cleared)
         except (_Ended, ApiError, NoAnswerError) as error:
             # The allocation stays, and holds its device like any other.
@@ -326,18 +340,18 @@ class Writer:
                 or "immutable" not in str(error)
             ):
                 raise
-        body = await self._client.exchange("GET", path, accept=wire.MEDIA_TYPE, within=within)
-        found = wire.read_metadata(body)
-        if (found.uid, found.resource_version) != (uid, version):
-            raise ApiError(409, "Conflict", "the claim has changed")
-        text = await self._client.exchange(
-            "PUT",
-            path,
-            wire.with_metadata(body, annotations, finalizers),
-            content_type=wire.MEDIA_TYPE,
-            within=within,
+        claim = await self._fetch_bytes(path, version, within)
+        return await self._put_bytes(path, wire.with_metadata(claim, annotations, finalizers), within)
+
+    async def _fetch_bytes(self, path: str, version: str, within: float) -> bytes:
+        claim = await self._client.exchange("GET", path, accept=wire.MEDIA_TYPE, within=within)
+        _require_version(claim, version)
+        return claim
+
+    async def _put_bytes(self, path: str, claim: bytes, within: float) -> Any:
+        return await self._client.request(
+            "PUT", path, body=claim, content_type=wire.MEDIA_TYPE, within=within
         )
-        return decode(text)
 
     async def _put_status(self, claim: Mapping[str, Any], within: float) -> Any:
         # The subresource changes only the status, and the server keeps the managed fields. So the rest of the
@@ -422,6 +436,12 @@ class _Ended(Exception):  # noqa: N818 - an early end, not an error
     def __init__(self, outcome: Outcome, message: str) -> None:
         super().__init__(message)
         self.outcome, self.message = outcome, message
+
+
+def _require_version(claim: bytes, version: str) -> None:
+    """A new claim of the same name has another resourceVersion too."""
+    if wire.read_metadata(claim).resource_version != version:
+        raise ApiError(409, "Conflict", "the claim has changed")
 
 
 def classify(error: ApiError) -> tuple[Outcome, str]:
