@@ -228,6 +228,8 @@ class Writer:
         for uid, name in order.pods.items():
             pods = await self._step(partial(self._pods_named, order.namespace, name))
             for pod in (pod for pod in pods if pod["metadata"]["uid"] == uid):
+                if _has_other_claims(pod, order.name):
+                    continue
                 if pod["spec"].get("nodeName") if gives_way else may_be_bound(pod):
                     return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
                 if gives_way:
@@ -468,6 +470,13 @@ def classify(error: ApiError) -> tuple[Outcome, str]:
 def may_be_bound(pod: Mapping[str, Any]) -> bool:
     """Whether a pod has a node or is nominated for one, so that kube-scheduler may bind it."""
     return bool(pod["spec"].get("nodeName") or marks.nomination(pod))
+
+
+def _has_other_claims(pod: Mapping[str, Any], claim: str) -> bool:
+    """Whether the pod's status names its generated claims, and the pod cannot be bound with this one."""
+    generated = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
+    entries = (*generated, *(pod["spec"].get("resourceClaims") or ()))
+    return bool(generated) and all(entry.get("resourceClaimName") != claim for entry in entries)
 
 
 def same_devices(sent: Mapping[str, Any], stored: Mapping[str, Any] | None) -> bool:
