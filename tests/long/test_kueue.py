@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from harness import extended, placeholders
+from harness import extended, placeholders, pod_webhook
 from harness.health import doctor
 from harness.kueue import QUEUE, Batch, Kueue, manual
 from harness.kueue_objects import API, topology
@@ -113,6 +113,16 @@ def test_jobs_with_claims_are_admitted_run_and_finish(batch):
     assert [batch.usage(job) for job in ("first", "second", "other")] == [{A: "3"}, {A: "3"}, {B: "2"}]
     found = doctor(batch.cluster.kubeconfig)
     assert (found["wrong"], "Kueue" in found["ok"]) == ({}, True)
+
+
+def test_the_pod_webhook_delays_the_pods_of_a_job_and_no_gated_pod(cluster, batch):
+    with pod_webhook.serving(cluster):
+        batch.job("job", "a", pods=2, **ON_A)
+        batch.job("pod", "a", kind="Pod", **ON_A)
+        assert batch.finished("job", 2) == batch.finished("pod") == {("node-a", "eth1", "a")}
+    metrics = cluster.kubectl("get", "--raw", "/metrics").splitlines()
+    (calls,) = (line for line in metrics if "webhook_request_total" in line and "delay.pods" in line)
+    assert ('code="200"' in calls, calls.split()[-1]) == (True, "2")
 
 
 def test_converted_resources_are_counted_once_like_claims(batch):
