@@ -44,6 +44,11 @@ def _reserved_for_guard(placed: Placed) -> Placed:
     return replace(placed, writes=tuple(replace(write, reserved_for=GUARD_ENTRY) for write in placed.writes))
 
 
+def is_of_gang(placed: Placed) -> bool:
+    """Whether a placement is part of the plan for a gang."""
+    return any(write.reserved_for == GUARD_ENTRY for write in placed.writes)
+
+
 def _advice(refusal: Decision, finding: Finding) -> Finding:
     return finding.lasts(isinstance(refusal, Unplaced) and refusal.lasting)
 

@@ -45,6 +45,7 @@ from sharing_affinity.engine import (
     Release,
 )
 from sharing_affinity.engine.core import is_decided
+from sharing_affinity.engine.gangs import is_of_gang
 from sharing_affinity.engine.types import FollowUp, Review
 from sharing_affinity.runtime.delayed_pods import DelayedPods, Undecided
 from sharing_affinity.runtime.kube.kinds import PODS, Kind
@@ -549,16 +550,20 @@ class Controller:
         if result.shown is not None:
             self.reporting.show(result.shown)
         self._routine.follow(result.decided, self._clock())
-        may_write = self._may_decide()
+        may_write, members = self._may_decide(), []
         for decided in result.decided:
             if isinstance(decided.decision, Placed):
                 if decided.decision.writes and may_write:
                     self.writes.place(decided.decision, self.reporting.placed(decided), decided.priority)
+                    if is_of_gang(decided.decision):
+                        members.append(decided.decision.pod_uid)
                 elif decided.decision.writes:
                     # This replica is stopping, or no longer leads.
                     self._forget(decided.decision)
             else:
                 self.reporting.refused(decided)
+        if members:
+            self.writes.join(members)
         self.delayed_pods.decided(result.let_go)
         self.writes.withdraw(result.withdrawn)
         for release in result.releases if may_write else ():

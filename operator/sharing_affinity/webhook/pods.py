@@ -34,7 +34,7 @@ LEADER_LABEL: Final = f"{names.GROUP}/leader"
 LIFETIME: Final = datetime.timedelta(days=3650)
 LOOK: Final = 0.5
 """Seconds between two looks at whether this replica still has to serve."""
-RETRY, REPAIR = 2.0, 30.0
+RETRY, REPAIR = 2.0, 10.0
 """Seconds until label and caBundle are checked again: after a failure, and otherwise."""
 
 log = structlog.get_logger("pod-webhook")
@@ -89,6 +89,7 @@ class PodWebhook:
                         due, problem = time.monotonic() + RETRY, repr(error)
                 await asyncio.sleep(LOOK)
         finally:
+            log.info("no longer serving the pod webhook")
             await runner.cleanup()
 
     async def _set_up(self, runner: web.AppRunner) -> None:

@@ -5,6 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 from harness import apps, pod_webhook, volumes
+from harness.faults import FaultProxy, Rule
 from harness.health import doctor
 from harness.history import History
 from harness.operator import MERGE, SYSTEM, eventually, running
@@ -54,29 +55,34 @@ def states_of(site, kind):
 
 
 @contextmanager
-def allocated_first(site, name):
+def allocated_first(site, name, of=""):
     """Check that a pod's claim is allocated before the pod's status shows it to kube-scheduler."""
     with states_of(site, "claim") as claim, states_of(site, "pod") as pod:
         yield
         allocated = claim(
-            lambda raw: raw["metadata"]["name"].startswith(name) and raw["status"].get("allocation")
+            lambda raw: raw["metadata"]["name"].startswith(of or name) and raw["status"].get("allocation")
         )
         named = pod(lambda raw: raw["metadata"]["name"] == name and "resourceClaimStatuses" in raw["status"])
     assert allocated < named
 
 
-class TestWithoutTimeLimits:
-    """On a busy machine the webhook may rightly give up. `test_delayed_pods` has the limits."""
+@contextmanager
+def patient(cluster, kubeconfig):
+    """On a busy machine the webhook may rightly give up. `test_delayed_pods` has the time limits."""
+    with (
+        running(kubeconfig, *FLAGS, module="harness.patient_webhook") as process,
+        pod_webhook.serving(cluster, timeoutSeconds=30),
+    ):
+        yield process
+        assert delayed(process) == delayed(process, "decided")
 
+
+class TestSinglePods:
     @pytest.fixture(scope="class")
     @staticmethod
     def operator(control_plane, kubeconfig):
-        with (
-            running(kubeconfig, *FLAGS, module="harness.patient_webhook") as process,
-            pod_webhook.serving(control_plane, timeoutSeconds=30),
-        ):
+        with patient(control_plane, kubeconfig) as process:
             yield process
-            assert delayed(process) == delayed(process, "decided") > 0
 
     def test_a_healthy_pod_has_its_devices_first_and_a_refused_one_is_unschedulable(self, operator, site):
         with allocated_first(site, "web"):
@@ -89,19 +95,10 @@ class TestWithoutTimeLimits:
 
     def test_a_pod_of_another_driver_passes(self, operator, site, node):
         site.publish(node, ["plain"], fenced=False, extractors=None)
+        before = delayed(operator, "decided")
         start(site, "web")
         site.until_bound("web")
-
-    def test_only_the_member_that_completes_a_gang_waits(self, operator, site):
-        path = f"/apis/scheduling.k8s.io/v1beta1/namespaces/{site.namespace}/podgroups"
-        policy = {"schedulingPolicy": {"gang": {"minCount": 2}}}
-        site.cluster.request("POST", path, {"metadata": {"name": "gang"}, "spec": policy})
-        start(site, "first", schedulingGroup={"podGroupName": "gang"})
-        eventually("the name", lambda: site.get_pod("first")["status"]["resourceClaimStatuses"])
-        eventually("the reason", lambda: "needs 2" in (site.condition_of("first") or {})["message"])
-        with allocated_first(site, "last"):
-            start(site, "last", schedulingGroup={"podGroupName": "gang"})
-        site.until_bound("first", "last")
+        assert delayed(operator, "decided") > before
 
     def test_a_pod_with_a_volume(self, operator, site, node):
         name = site.namespace
@@ -131,6 +128,23 @@ class TestWithoutTimeLimits:
             f'dispatched_requests_total{{flow_schema="{pod_webhook.NAME}",priority_level="workload-low"}}'
         )
         assert series in site.cluster.kubectl("get", "--raw", "/metrics")
+
+
+def test_the_member_that_completes_a_gang_waits_for_all_allocations(kubeconfig, site, tmp_path):
+    path = f"/apis/scheduling.k8s.io/v1beta1/namespaces/{site.namespace}/podgroups"
+    policy = {"schedulingPolicy": {"gang": {"minCount": 2}}}
+    site.cluster.request("POST", path, {"metadata": {"name": "gang"}, "spec": policy})
+    with (
+        FaultProxy(site.cluster.kubeconfig) as proxy,
+        patient(site.cluster, proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")),
+    ):
+        late = proxy.add(Rule("PATCH", "/resourceclaims/first-", delay=0.5))
+        start(site, "first", schedulingGroup={"podGroupName": "gang"})
+        eventually("the name", lambda: site.get_pod("first")["status"]["resourceClaimStatuses"])
+        with allocated_first(site, "last"), allocated_first(site, "last", of="first"):
+            start(site, "last", schedulingGroup={"podGroupName": "gang"})
+        site.until_bound("first", "last")
+    assert late.hits
 
 
 def test_the_webhook_follows_the_leader_and_fails_open(kubeconfig, site, node, request):
@@ -176,6 +190,8 @@ def test_the_webhook_follows_the_leader_and_fails_open(kubeconfig, site, node, r
         assert "FlowSchema" in found["unknown"]["pod webhook"]
         pod_webhook.install(cluster, failurePolicy="Fail")
         assert "failurePolicy" in doctor(cluster.kubeconfig)["wrong"]["pod webhook"]
+        cluster.kubectl("delete", "validatingwebhookconfiguration", pod_webhook.NAME)
+        assert "is missing" in doctor(cluster.kubeconfig)["wrong"]["pod webhook"]
     assert "pod webhook" not in str(doctor(cluster.kubeconfig))
 
 

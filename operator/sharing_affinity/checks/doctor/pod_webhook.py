@@ -10,7 +10,7 @@ from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Findin
 from sharing_affinity.runtime.kube import snapshot
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, POD_WEBHOOK, POLICIES
+from sharing_affinity.runtime.kube.kinds import DRIVERS, POD_WEBHOOK, POLICIES, SERVICES
 
 CHECK: Final = "pod webhook"
 _CONFIGURATION: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfigurations/{POD_WEBHOOK}"
@@ -26,7 +26,14 @@ _PROBE: Final = {
 
 async def check(client: Client) -> AsyncIterator[Finding]:
     """Check the webhook, if it is installed."""
-    if (configuration := await snapshot.get(client, _CONFIGURATION)) is None:
+    configuration = await snapshot.get(client, _CONFIGURATION)
+    services = await client.request(
+        "GET", SERVICES.path, params={"fieldSelector": f"metadata.name={POD_WEBHOOK}"}
+    )
+    if not configuration or not services["items"]:
+        if configuration or services["items"]:
+            kind = "Service" if configuration else "ValidatingWebhookConfiguration"
+            yield Finding(CHECK, WRONG, f"{kind} {POD_WEBHOOK} is missing", _APPLY)
         return
     if any(webhook["failurePolicy"] != "Ignore" for webhook in configuration.get("webhooks") or ()):
         found = "its failurePolicy is Fail, so pods of all drivers wait while the operator is down"

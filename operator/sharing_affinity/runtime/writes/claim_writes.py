@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping
 from typing import Any, Final
 from weakref import WeakSet, WeakValueDictionary
 
@@ -61,8 +61,8 @@ class ClaimWrites:
         self._tasks: set[asyncio.Task[None]] = set()
         self._written: dict[str, asyncio.Future[bool]] = {}
         """By claim, whether its write has succeeded; kept until the engine knows."""
-        self.by_pod: WeakValueDictionary[str, asyncio.Future[bool]] = WeakValueDictionary()
-        """One of these futures for the UID of each pod. Those of a pod all end at the same time."""
+        self.by_pod: WeakValueDictionary[str, asyncio.Future[Any]] = WeakValueDictionary()
+        """By the UID of a pod, the end of the writes that kube-scheduler needs to bind it."""
         self._withdrawn: WeakSet[asyncio.Future[bool]] = WeakSet()
         self._releasing: set[str] = set()
         self._following: set[str] = set()
@@ -82,8 +82,13 @@ class ClaimWrites:
         needed = [self._written[uid] for uid in placed.after if uid in self._written]
         written = {write.uid: loop.create_future() for write in placed.writes}
         self._written |= written
-        self.by_pod[placed.pod_uid] = written[placed.writes[0].uid]
+        self.by_pod[placed.pod_uid] = written[placed.writes[0].uid]  # they all end together
         self._start(self._place(placed, decision, priority, needed, written))
+
+    def join(self, members: Collection[str]) -> None:
+        """Let these placed pods count as written only together, because kube-scheduler tries them as one."""
+        together = asyncio.gather(*(self.by_pod[uid] for uid in members))
+        self.by_pod.update(dict.fromkeys(members, together))
 
     def withdraw(self, uids: Iterable[str]) -> None:
         """Write nothing more to these claims: their devices go to kube-scheduler, or to another pod."""
