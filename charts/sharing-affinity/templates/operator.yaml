@@ -276,6 +276,12 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - ''
+  resources:
+  - events
+  verbs:
+  - list
+- apiGroups:
   - karpenter.sh
   resources:
   - nodepools

@@ -136,6 +136,10 @@ rules:
     resources: [flowschemas]
     resourceNames: [sharing-affinity-pod-webhook]
     verbs: [get]
+  # Which guards the operator cannot remove.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
   # Which autoscaler runs, with which settings, and whether pause pods can be created.
   - apiGroups: [karpenter.sh]
     resources: [nodepools]
