@@ -18,6 +18,9 @@ mounts of a share are not stored: the profile is asked again whenever a CDI file
 Locks exclude other threads, and the other driver process during an upgrade. They are taken in this order:
 the lock of the claim, for the whole operation; the lock of a device, while it or a share is changed; the
 lock of the checkpoint, only to read or change it.
+
+A share that cannot be removed keeps its claim prepared, and its pod terminating. Forgetting it would leave it
+on the device for the next tenant.
 """
 
 from __future__ import annotations

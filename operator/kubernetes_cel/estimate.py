@@ -6,6 +6,12 @@ so the estimate can be too low; a string that is built and then read has no know
 
 The numbers are those of Kubernetes 1.37, with the sizes that 1.38 added: of a type, and of a part of a URL.
 1.38 also counts a selection on a dynamic value. That is left out, so that no estimate is higher than before.
+
+CEL is the same for all Kubernetes versions, so all programs agree without asking the server. The higher
+estimate of 1.38 could push an accepted pool over its budget.
+
+The cost estimate of `orValue()` stays unbounded. With a better estimate, an older operator would stop using
+the driver after a rollback.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@ macros.
 The limits are those of upstream: the length of the text, and a depth of 250 for both nested `expr` rules of
 the grammar, and nested operators, selections, indexes and member calls of the tree. Parser (LALR) and tree
 builder are loops, so deep nesting does not reach Python's recursion limit.
+
+Only the parser comes from cel-python, whose evaluators give wrong answers and no costs. cel-expr-python has
+no costs, and allows only 32 levels. Tests compare ours with cel-go.
 """
 
 from __future__ import annotations

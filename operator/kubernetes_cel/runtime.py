@@ -2,6 +2,8 @@
 
 Every step adds its cost, as in upstream. The evaluation ends as soon as the limit is exceeded.
 `CostLimitExceeded` is no `EvaluationError`, so `||` cannot absorb it.
+
+Evaluations have memory limits, which cel-go lacks even for cheap expressions.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ no operator runs, and no finalizer is needed. The handlers write no annotations 
 there with what there has to be, for every event but a heartbeat.
 
 They run only while this replica leads; a new leader sees all objects again.
+
+Nothing is reported before all objects are listed. A new fence waits for the lists too, but for at most 30
+seconds, because it must not depend on advice.
 """
 
 from __future__ import annotations

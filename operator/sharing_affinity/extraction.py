@@ -23,6 +23,13 @@ A preferred key follows the same rules, but alone and with a cost limit of its o
 leaves it without a value. :func:`extract` ignores preferred keys, so they never affect a lock.
 
 An expression reads the config as ``parameters``, upstream's name for it, or as ``object``, the KEP's.
+
+`Last` means the last configuration of an extractor's kind, because drivers such as NVIDIA's skip other kinds.
+A default does not hide an error of the expression. There is no `First`: two values make the pod wait, which
+is safe.
+
+A misspelt field in a claim is still an error of the extractor. An unguarded extractor still fails, as the KEP
+demands. The message names the user's remedy first, and `lint` only warns, because the extractor is valid.
 """
 
 from __future__ import annotations

@@ -12,6 +12,11 @@ added. This is no fault, because the driver sees neither. Their device is Locked
 has. So no claim joins until one value is left.
 
 `allocator/search.py` refuses devices that are locked to other keys.
+
+The namespace is a key of the lock, but not of the record. So placement, preemption and node groups need no
+second check, and `shareWithin` can change under running pods. It also covers pools with their own extractors,
+because administrators expect no exception. Rejected: a variable for extractors, which drivers and the native
+field lack.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 The first line is JSON with format, version, checksum and length of the rest; the rest is the state as JSON.
 The checksum covers bytes, so that another driver version can read the file even if it does not know every
 field. A change of meaning needs a new version.
+
+Device nodes and mounts are not stored. The profile is asked again, so the checkpoint keeps its format, and an
+older process cannot drop them from it during an upgrade.
 """
 
 import hashlib

@@ -1,6 +1,8 @@
 """Limits the device searches of one decision.
 
 Each node has steps of its own, which no other search can use up. Longer searches draw on one reserve.
+
+Search limits count steps, not time, so answers do not depend on the machine.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""ResourceClaimTemplates, as the claims that they make."""
+"""ResourceClaimTemplates, as the claims that they make.
+
+A template's strategy is fixed at creation, because the operator reads it on claims, and watches no templates.
+"""
 
 from __future__ import annotations
 

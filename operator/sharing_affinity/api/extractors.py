@@ -9,6 +9,10 @@ A SharingAffinityDriver describes a driver that was written without sharing affi
 the driver does without a config (``default``), and with several (``configPrecedence``). With
 ``preferred``, a key only orders devices. It can name a ``field`` or a ``podLabel`` in place of an
 ``expression``.
+
+A `field` stands for an expression, so locks, costs and messages have one mechanism. Only a
+SharingAffinityDriver has it: the slices of drivers keep the shape of the KEP, and older operators can read
+them.
 """
 
 from __future__ import annotations

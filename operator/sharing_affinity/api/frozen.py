@@ -3,6 +3,8 @@
 The constructor of a frozen dataclass calls `object.__setattr__` for each field, which is slow. So a mutable
 twin with the same slots is filled by plain assignments. It then takes the frozen class, which Python allows
 between classes of equal layout. Callers only ever see a frozen instance.
+
+Views are immutable because replicas and threads share them.
 """
 
 from __future__ import annotations

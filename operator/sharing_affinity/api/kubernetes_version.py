@@ -1,4 +1,38 @@
-"""The minor version of Kubernetes. Where releases allocate differently, the engine follows this version."""
+"""The minor version of Kubernetes. Where releases allocate differently, the engine follows this version.
+
+These cases differ:
+
+* A request for `slots` on a device with `DRIVER/slots`, or the reverse. Before 1.38: does not fit. In 1.38:
+  fits, in the device's spelling.
+* Both spellings in one request. Before 1.38: two capacities. In 1.38: an error.
+* Both spellings on one device. Before 1.38: two capacities. In 1.38: only `DRIVER/slots` counts.
+* `1.2.3+a` and `1.2.3+b` in a constraint. Before 1.38: different. In 1.38: equal.
+* Admin access. Before 1.38: obeys request policies and counters; has `shareID` and `consumedCapacity`. In
+  1.38: ignores the first two, and lacks the last two; the request must not exceed the device's size.
+* A negative counter. Before 1.38: is counted. In 1.38: makes the pool invalid.
+* `overhead` of a pod with resources in `status`. Before 1.38: counts twice. In 1.38: counts once.
+* In scores, a container without a request in a bound pod with pod-level requests. Before 1.38: counts only if
+  the pod requests none of that resource. In 1.38: counts.
+* A spread constraint with `labelSelector: {}`. Before 1.38: counts no pod. In 1.38: counts every pod of the
+  namespace.
+* In preemption, a budget with `selector: {}`, or for a pod without labels. Before 1.38: is ignored. In 1.38:
+  counts.
+* The victim at equal priority and age. Before 1.38: undefined. In 1.38: the higher UID.
+
+These work wherever the API server stores the field:
+
+* List attributes. `matchAttribute` needs a value that all devices have, and `distinctAttribute` that no two
+  have a common one. A single value is a list of one.
+* `skipNodeOperations` needs the node feature `DRAOptionalNodeOperations`, and is copied into each result. A
+  driver that skips `NodePrepareResources` cannot refuse other keys.
+* `deviceSelector` of a DeviceTaintRule selects every device with `all: true` or `{}`, and none if it is
+  missing.
+* `consumedCapacity` counts under both spellings, so a driver can change the spelling on a device in use.
+  kube-scheduler before 1.38 overbooks such a device.
+* `extendedResourceRequest` concerns only converted pods.
+* A pod certificate with an ML-DSA key needs the node feature `PodCertificateMLDSA`.
+* `status.extraNodeAllocatableResources` counts on the pod's node. Limits for `swap` and `pids` do not.
+"""
 
 from __future__ import annotations
 

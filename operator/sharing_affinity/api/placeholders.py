@@ -6,6 +6,14 @@
 * A **block pod** keeps ask pods off an old node that has no holder. The autoscaler may remove that node.
 
 Their node group is the controller, so they go with it, and `kubectl drain` needs no --force.
+
+Autoscalers get pause pods without claims, which both understand, also at zero nodes. Rejected: a claim for a
+whole device, which needs a provider that describes devices; avoiding nodes by host name, which Karpenter
+ignores, or by label, which Cluster Autoscaler copies into its template; CapacityBuffers, ProvisioningRequests
+and NodeClaims, which are off by default or serve one autoscaler, and keep no node.
+
+An idle node gets a block pod, not a keep pod. A keep pod would pay for a drained node, and could take the
+last place below the autoscaler's own limit.
 """
 
 from __future__ import annotations

@@ -10,6 +10,8 @@
 
 An allocation is immutable, so a new label on a running pod changes no lock. Drivers skip the entry, because
 it is addressed to another driver.
+
+A claim's own labels would not do: a generated claim has only those of its template.
 """
 
 from __future__ import annotations

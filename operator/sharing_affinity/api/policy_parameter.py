@@ -10,6 +10,9 @@ The annotations are lists with commas:
   one of these objects is an owner of the class. The garbage collector removes owners that were deleted, so
   this ends also while no operator runs.
 * ``open-pools.sharingaffinity.dev/DRIVER``: the driver's pools that any scheduler may allocate.
+
+A policy that lacks its parameter admits everything, because otherwise it could refuse every claim. The API
+server watches DeviceClasses anyway, unless `DRAExtendedResource` is off on 1.36.
 """
 
 from __future__ import annotations

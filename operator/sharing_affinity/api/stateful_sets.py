@@ -3,6 +3,12 @@
 ``maxUnavailable`` needs the feature gate MaxUnavailableStatefulSet, which is on by default since 1.37.
 With the gate, the API server fills the field in. Without it, the API server drops the field.
 Since 1.38, the limit concerns only the pods from the partition on, and ``Recreate`` is on by default.
+
+* With `OrderedReady`, old pods go only while all pods are available. A batch returns one pod at a time, from
+  its lowest ordinal.
+* With `Parallel` and without `maxUnavailable`, the highest old pod goes when all pods above it are available.
+* With `Parallel` and `maxUnavailable`, an old pod that is not available goes at once.
+* `partition` counts from `ordinals.start`.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 The patches wrap constructors and methods, which the operator and the commands have no need of. These import
 the same names from the same modules as any program. So the modules look at who asks, until a program does.
 Users add their own modules to the driver's package, so a module there is judged by the name that it takes.
+
+Old names are attached at run time, so mypy reports new uses, and no old files fill the folders. Patching only
+for imports from packages would miss `from sharing_affinity.engine.core import Engine`.
 """
 
 from __future__ import annotations

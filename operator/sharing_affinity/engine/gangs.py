@@ -4,6 +4,9 @@ Members are placed one after the other, oldest first, as kube-scheduler does. Ea
 that the next member sees it, and all are taken back at the end. Members that need no affinity pool count as
 fitting. Members that only join locks come last, because another member may set their lock. Once enough
 members are placed, further ones are single pods.
+
+The single step keeps two gangs from holding half of the devices each. Members count on their nodes without an
+entry in `reservedFor`, because each attempt of kube-scheduler would remove it.
 """
 
 from __future__ import annotations

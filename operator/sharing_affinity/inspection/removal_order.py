@@ -7,6 +7,9 @@ equal pods, small differences of age and the UID decide, which is chance.
 Only the first batch of a rollout is known. The size of later batches, and so their ranks, depend on when new
 pods become ready. So a rollout has an unlucky order, which frees each device as late as possible, and a lucky
 one, which frees one device after the other.
+
+`simulate` plays the worst order of a rollout. After the first batch, timing and UIDs decide which old pods
+go. A likely order would promise rollouts that stop, and a needless warning costs less.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Nothing is decided here. The claims come first, because condition and Events lag behind them. The condition
 comes before the Events, which stay after their cause has gone.
+
+Tenants read the operator's messages, and get no role to see locks. Locks follow from the claims of all
+namespaces, so a role that can compute them shows all settings. `sharing-affinity-view` is a part of `view`,
+so it does not get nodes either.
 """
 
 from __future__ import annotations

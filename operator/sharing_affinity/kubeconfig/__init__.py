@@ -3,6 +3,10 @@ kubeconfig of a flag, from ``$KUBECONFIG``, from ``~/.kube/config``, or from the
 
 The official ``kubernetes`` package loads them. Where it differs from kubectl, kubectl is right. The package
 is slow to import, so only a login imports it.
+
+The official `kubernetes` package logs in, but merging of files, certificates, plugins and TLS are ours. The
+package takes the wrong context, keeps keys in temporary files, continues after a failed plugin, and renews
+OIDC tokens without verifying the issuer.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """Finds names that the API server accepts, but that keep a pod from its devices or from their setting.
 
 These names refer to other objects: a config names a driver, and a container names a request of its claim.
+
+Objects that do not fit together are warnings, because files may lack other claims or pools.
 """
 
 from __future__ import annotations

@@ -3,6 +3,11 @@
 A manifest gets all checks. An object of a dump was accepted once, perhaps by a newer Kubernetes than the one
 whose fields are known. So it gets only the checks that hold in every version, as does a manifest for a newer
 Kubernetes.
+
+`simulate` only warns of what the API server refuses. One wrong manifest should not hide the answer for the
+others, so only `--fail-on-pending` fails. The known fields come from the package `kubernetes`, as a generated
+table, because importing its models takes a second. Dumps get fewer checks, because they can come from a newer
+Kubernetes.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@ kopf or a test calls `start` and `stop`, and waits for `failed`. Probes start fi
 visible. Then comes leader election, because a leader does not have to list again what was listed after its
 election. Watches and controller follow. `stop` goes in reverse order, and releases the lease only after the
 last write has ended.
+
+After a restore of etcd, the operator restarts, because its outdated memory would cause double allocations.
+Rejected: correcting it in place, and comparing the UID of `kube-system`, which a restore keeps.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Reads the controllers and templates that the engine asks for. Allocation never waits for this."""
+"""Reads the controllers and templates that the engine asks for. Allocation never waits for this.
+
+Plans accept reads of the last 5 seconds. An eviction needs reads that began after it became due. Reads are
+limited to half of `--kube-api-qps`, beside the writes.
+"""
 
 from __future__ import annotations
 

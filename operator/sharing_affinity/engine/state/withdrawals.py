@@ -2,6 +2,8 @@
 
 Some drivers withdraw a device while a pod has it. Its attributes are unknown then, so no selector and no plan
 can count on it. It only explains why a pod waits.
+
+An empty pool of an adopted driver stays an affinity pool.
 """
 
 from __future__ import annotations

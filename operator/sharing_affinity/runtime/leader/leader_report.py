@@ -2,6 +2,8 @@
 
 Each renewal carries an annotation with the leader's version, the settings that affect decisions, and what
 keeps it from allocating. So commands need no access to the operator's pods.
+
+This costs no request, and a renewal proves that the report is current.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A task notes `Revisions.latest` before it asks the engine, and then waits for a later change of the topics
 that it reads. A task that could not finish its work passes `UNSEEN`, and so does not wait.
+
+A task polls only while it has work left or a deadline runs. The policy's parameter, and drivers and node
+groups that exist, are also checked once a minute.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 The engine knows all of it. The leader asks after a change, at most every two seconds, and writes what differs
 by server-side apply. Without a change, it looks once a minute, and renews the heartbeat.
+
+An adoption is `Ready` without pools, and with a broken pool. Helm and Flux wait for this condition by
+default. Nodes that are scaled to 0, or one broken node, must not stop each release.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ earlier version removes it after a rollback instead of letting it age.
 
 The operator may be upgraded before its custom resource definitions. It then writes the status without the
 field, only after a change, and tries the field again from time to time.
+
+The leader renews a heartbeat about once a minute, with one read and one write. Pools and slices have none,
+because they exist for each node. Their column UPDATED shows the time in `managedFields`, which costs no
+write.
 """
 
 from __future__ import annotations

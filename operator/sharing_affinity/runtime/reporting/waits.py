@@ -1,4 +1,8 @@
-"""Counts the waiting pods by cause, and measures how long pods wait."""
+"""Counts the waiting pods by cause, and measures how long pods wait.
+
+Delays are measured. Two gauges show the oldest undecided pod and the longest turn. They are computed at the
+scrape, so they also grow while the engine is stuck.
+"""
 
 from __future__ import annotations
 

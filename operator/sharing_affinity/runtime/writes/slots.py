@@ -2,6 +2,8 @@
 
 Allocations start by the priority of their pods, and within one priority in the order of the decisions. Other
 requests start in the order of their arrival. If both sorts wait, they take turns, so neither can starve.
+
+Safety does not depend on this order: a placement waits for the writes that it relies on.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Gives the places below a group's maximum to the most urgent needs."""
+"""Gives the places below a group's maximum to the most urgent needs.
+
+A gang gets all its nodes or none.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """The workloads that keep their pods running, and hold devices or did so a moment ago.
 
 Their new pods replace holders. Keeping these off a closed device would drain a service.
+
+Any new pod of a workload counts as a replacement, because Kubernetes does not say which pod replaces which.
+So a growing workload can join a closed device, and repacking gives the kept room to the first pod that waits.
 """
 
 from __future__ import annotations

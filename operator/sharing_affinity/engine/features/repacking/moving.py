@@ -2,6 +2,11 @@
 
 The plan evicts one victim at a time, and its deadlines count from the last move. It also fails if a
 replacement has no room, and no node or pool is away.
+
+Repacking moves one pod at a time, because each move under way is wasted when a plan fails.
+
+The replacement of a moved pod outranks all priorities on its old device, for a bounded time. Otherwise
+repacking would preempt it, although preemption may be off.
 """
 
 from __future__ import annotations

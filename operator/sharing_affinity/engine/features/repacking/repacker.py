@@ -8,6 +8,9 @@ Moves are played one after the other, as they are carried out. A replacement
 4. takes the fullest device, which is the last that would be emptied in turn;
 5. uses no more of its namespace's lock limit than spreading may;
 6. takes nothing that is reserved for others, whatever its priority.
+
+One predicate, `Repacker.objection`, judges the holders for the plan and before each eviction. So the survey
+of devices may be outdated, and the pods that were queued at its start share it.
 """
 
 from __future__ import annotations

@@ -3,6 +3,10 @@
 Only devices that the pod could get count. The index has sums over all matching devices, so the others are
 subtracted: those on nodes that are down, exclude the pod or are too small, and devices that are tainted or
 too small.
+
+A preferred key takes clean devices only down to `--clean-reserve`. If packing always won, all values would
+mix on one device. If the preference always won, it would lock the last clean devices, and pods with other
+required values would wait.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Scores the nodes that fit a pod, with those plugins of :mod:`sharing_affinity.nodes.scores` that apply."""
+"""Scores the nodes that fit a pod, with those plugins of :mod:`sharing_affinity.nodes.scores` that apply.
+
+Replicas are recognised by their owner. This gives the same pods as kube-scheduler's selectors unless they
+overlap, and needs no watch or permission.
+"""
 
 from __future__ import annotations
 

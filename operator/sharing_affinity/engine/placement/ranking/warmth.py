@@ -13,6 +13,14 @@ free nodes (:mod:`room`). Only `Rank.waste` is adjusted then, in devices:
 * +0.5 more if it also has the CPU and memory for the largest of them.
 
 The larger pods themselves get only the -0.1.
+
+Warm placement is an option of the driver, because it leaves fewer nodes empty, and gains nothing if a device
+forgets its setting.
+
+While large pods lack room, a warm device raises a node's score, but does not put it first. Pods that always
+take a warm device strand CPU and keep nodes from emptying, so larger pods wait longer. They mostly wait for
+the few nodes with much CPU, so using such a node lowers the score more. Rejected: ranking whole nodes last,
+which strands more.
 """
 
 from __future__ import annotations

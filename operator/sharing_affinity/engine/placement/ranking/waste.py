@@ -9,6 +9,14 @@
    (`state/scarcity.py`).
 
 The constants come from `bench trace`, with seeds 1 to 5.
+
+Waste replaces the scores for CPU and memory. LeastAllocated leaves no node whole. MostAllocated strands
+devices when kube-scheduler spreads other pods over the same nodes. Rejected: FGD, which has to know the
+typical pods beforehand, and to score every node.
+
+Using an empty node lowers its score, but does not put it last. If nodes in use always came first, pods with
+little CPU could not save the devices of a node that is short of it. With pods of kube-scheduler on the same
+nodes, that cost several points in a model of the trace.
 """
 
 from __future__ import annotations

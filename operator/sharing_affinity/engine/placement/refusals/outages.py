@@ -2,6 +2,12 @@
 
 A node counts as down for a pod only if the pod could use it otherwise. So a dead node neither hides a mistake
 in a claim, nor raises the alert for a shortage. Events show these reasons, so they name no holder.
+
+After a refusal, each down node is tried as if it were up. Planners use a `LiveAttempt`, which refuses a down
+node whatever the pod tolerates.
+
+A pod that tolerates a down node can still get it, but last. kube-scheduler allows that, and the DaemonSets of
+a new node need it. No plan uses such a node.
 """
 
 from __future__ import annotations
