@@ -1,6 +1,6 @@
 """The conversion beside the webhooks and policies of others, and what the commands say about them.
 
-Each webhook is a stand-in that sends the patch of a real program. docs/reference/neighbours.md lists them.
+Each webhook is a stand-in that sends the patch of a real program. docs/limitations.md lists them.
 """
 
 import json
@@ -175,7 +175,7 @@ def test_a_rule_that_stops_applying_is_named_until_it_is_extended_as_in_the_manu
     assert check() == [tried, named]
 
     page = (
-        (MANIFESTS.parent / "docs/reference/neighbours.md")
+        (MANIFESTS.parent / "docs/limitations.md")
         .read_text()
         .replace("gpu.example.com", stock.device_class)
     )
