@@ -1,4 +1,8 @@
-"""Earlier revisions, as trees of files: what an upgrade starts from."""
+"""Earlier revisions, as trees of files: what an upgrade starts from.
+
+Benchmarks compare with a release too (`--other`). The exit codes of `instructions`, `scale` and `trace cost`
+assume that it is 0.2.0. That of `operator --admission` assumes 0.1.0-c.
+"""
 
 import io
 import subprocess
@@ -10,7 +14,7 @@ from e2e.product import ROOT
 
 #: The installed files, and the sources of the images.
 PARTS = ("operator", "driver", "crds", "manifests", "e2e/images", "uv.lock")
-#: The commits that count as releases, oldest first: see docs/reference/compatibility.md.
+#: The commits that count as releases, oldest first: see CHANGELOG.md.
 RELEASES = ("c90b21c", "5305fb6", "adbb6aa", "0569c6c", "3222afc2", "9d85951a")
 
 

@@ -1,6 +1,12 @@
 # A pool in the form of KEP-5981: the extractors are in a ResourceSlice, and no device is tainted. No released
 # API server has this field. Two pods share the radio, and the pod with another band waits.
-# docs/tasks/native.md has the commands to try it.
+# docs/tasks/upgrade.md#move-to-the-native-feature has the commands to try it.
+#
+# The two slices of the KEP's section "Proposal" work too, if you add a Node, a DeviceClass and claims:
+# * Their expressions read `object`, but the implementation in Kubernetes has only `parameters`.
+#   `lint --target native` asks you to rename it. The other commands accept both.
+# * Their capacity has no `requestPolicy.default`. So a claim takes the whole device, unless it sets
+#   `capacity.requests`.
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceSlice

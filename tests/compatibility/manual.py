@@ -1,4 +1,4 @@
-"""The steps of docs/tasks/upgrade.md and docs/tasks/upgrade-from-0-1.md."""
+"""The steps of docs/tasks/upgrade.md."""
 
 import os
 import re
@@ -8,13 +8,12 @@ from pathlib import Path
 
 from e2e.product import ROOT
 
-PAGES = [ROOT / "docs/tasks/upgrade.md", ROOT / "docs/tasks/upgrade-from-0-1.md"]
+PAGE = ROOT / "docs/tasks/upgrade.md"
 
 
 def steps(heading):
     """The shell blocks of the first section with this heading."""
-    pages = "".join(page.read_text() for page in PAGES)
-    section = pages.split(f"## {heading}\n")[1].split("\n##")[0]
+    section = PAGE.read_text().split(f"## {heading}\n")[1].split("\n##")[0]
     blocks = re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
     assert blocks, f'"{heading}" has no commands'
     return blocks

@@ -46,4 +46,4 @@ def test_output_may_grow(command, released, tmp_path, capsys):
 @pytest.mark.parametrize("path", sorted(schemas.FOLDER.iterdir()), ids=lambda path: path.name)
 def test_schema_is_open_and_linked(path):
     assert '"additionalProperties": false' not in path.read_text()
-    assert f"(../schemas/{path.name})" in (schemas.FOLDER.parent / "reference/compatibility.md").read_text()
+    assert f"(../schemas/{path.name})" in (schemas.FOLDER.parent / "tasks/upgrade.md").read_text()

@@ -37,6 +37,10 @@ def steps_of(page):
         parts = sections(text)
         # Its own command installs the driver.
         return [s for name in README_SECTIONS for s in steps(parts[name]) if not isinstance(s, Driver)]
+    if page == "docs/tasks/install.md":
+        # The page has several ways to install. This is the one with kustomize.
+        names = ("Install with kustomize", "Check the installation", "Turn on optional features", "Undo")
+        text = "".join(sections(text)[name] for name in names)
     return list(steps(text))
 
 

@@ -75,7 +75,7 @@ def prometheus_kind(kind):
 
 @pytest.mark.parametrize("name", ["drain", "capacity", "monitoring"])
 def test_a_page_prints_what_it_says_and_undoes_it(cluster, reader, driver, name):
-    # As docs/reference/installation.md says: the FPGAs of an earlier page have last settings.
+    # As docs/tasks/uninstall.md says: the FPGAs of an earlier page have last settings.
     cluster.kubectl("-n", DRIVER_NAMESPACES["fpga"], "delete", "daemonsets", "--all", "--cascade=foreground")
     cluster.kubectl("delete", "resourceslices,sas", "--field-selector", f"spec.driver={FPGA_DRIVER}")
     cluster.apply(*map(prometheus_kind, ("ServiceMonitor", "PrometheusRule")))

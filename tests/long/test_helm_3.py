@@ -5,7 +5,7 @@ import subprocess
 
 from compatibility import manual
 from harness.rendered import by_key
-from harness.transcripts import File, Script, steps
+from harness.transcripts import File, Script, sections, steps
 
 from e2e import helm
 from e2e.product import NAMESPACE, ROOT
@@ -18,7 +18,7 @@ helm install sharing-affinity charts/sharing-affinity -n {NAMESPACE} --create-na
 
 
 def test_both_versions_render_the_same(tmp_path):
-    page = list(steps((ROOT / "docs/tasks/platforms.md").read_text()))
+    page = list(steps(sections((ROOT / "docs/tasks/install.md").read_text())["Platforms"]))
     (tmp_path / "charts").symlink_to(ROOT / "charts")
     for file in (step for step in page if isinstance(step, File)):
         (tmp_path / file.name).write_text(file.text)

@@ -1,4 +1,4 @@
-"""The health check of docs/tasks/gitops.md, in a Lua interpreter without libraries, as in Argo CD."""
+"""The health check of docs/tasks/install.md, in a Lua interpreter without libraries, as in Argo CD."""
 
 import json
 import re
@@ -12,7 +12,7 @@ import yaml
 from sharing_affinity.engine import DriverStatus
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
-PAGE = Path(__file__).parents[2] / "docs/tasks/gitops.md"
+PAGE = Path(__file__).parents[2] / "docs/tasks/install.md"
 READY = DriverStatus("nic.example.com", "uid", 2, True, "Compiles", "", (), True, False, 1, 2, (), ())
 
 

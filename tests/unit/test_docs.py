@@ -218,7 +218,7 @@ def test_pages_for_newcomers_do_not_use_the_words_of_the_design(page: Path) -> N
 
 
 def test_only_pages_about_versions_name_old_releases() -> None:
-    table = (ROOT / "docs/reference/compatibility.md").read_text()
+    table = (ROOT / "CHANGELOG.md").read_text()
     versions = set(re.findall(r"^\| (\d+\.\d+\.\d+)", table, re.MULTILINE)) - {__version__}
     found = {
         str(page.relative_to(ROOT))
@@ -227,9 +227,7 @@ def test_only_pages_about_versions_name_old_releases() -> None:
     }
     assert found == {
         "CHANGELOG.md",
-        "docs/reference/compatibility.md",
         "docs/tasks/upgrade.md",
-        "docs/tasks/upgrade-from-0-1.md",
     }
 
 
@@ -240,9 +238,7 @@ def test_only_the_table_of_releases_names_commits() -> None:
         str(page.relative_to(ROOT)): commit.findall(re.sub(r"https://\S+", "", page.read_text()))
         for page in ALL_PAGES
     }
-    assert {page: commits for page, commits in found.items() if commits} == {
-        "docs/reference/compatibility.md": list(RELEASES)
-    }
+    assert {page: commits for page, commits in found.items() if commits} == {"CHANGELOG.md": list(RELEASES)}
 
 
 def test_rules_are_called_by_name() -> None:

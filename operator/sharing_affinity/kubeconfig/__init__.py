@@ -7,6 +7,18 @@ is slow to import, so only a login imports it.
 The official `kubernetes` package logs in, but merging of files, certificates, plugins and TLS are ours. The
 package takes the wrong context, keeps keys in temporary files, continues after a failed plugin, and renews
 OIDC tokens without verifying the issuer.
+
+* Empty and missing files of ``$KUBECONFIG`` are skipped. A path in a kubeconfig is relative to that file.
+* ``--as``, ``--as-uid`` and ``--as-group`` each replace their field of the kubeconfig.
+* A credential plugin does not run if the user also has a token, password or certificate.
+* ``tls-server-name`` and ``insecure-skip-tls-verify`` apply. The certificate authority may be an intermediate
+  one, and may lack key identifiers or key usage.
+* The proxy is ``proxy-url``, or else ``$HTTPS_PROXY`` or ``$HTTP_PROXY``. Messages never show its password.
+  ``$NO_PROXY`` lists domains, addresses, ``host:port`` pairs and address ranges. Loopback addresses need no
+  entry. Neither exception applies to ``proxy-url``.
+* Credentials are read again after a 401, when they expire, and every 10 minutes. Token files and
+  ServiceAccounts are read every minute.
+* A missing context, an undefined user, and fields that contradict each other are errors.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from e2e.errors import ApiError
 from e2e.product import WORKLOADS
 
 OTHER = "gpu-system"
-PAGE = (ROOT / "docs/reference/installation.md").read_text()
+PAGE = (ROOT / "docs/tasks/install.md").read_text()
 
 
 def example(title):
@@ -23,9 +23,10 @@ def example(title):
 
 
 def build(cluster, folder, kustomization):
-    clone = folder / "dra-sharing-affinity"
-    if not clone.exists():
-        clone.symlink_to(ROOT)
+    """Build in a folder that looks like the root of a clone."""
+    folder.mkdir(exist_ok=True)
+    for name in ("manifests", "examples"):
+        (folder / name).symlink_to(ROOT / name)
     (folder / "kustomization.yaml").write_text(json.dumps(kustomization))
     return cluster.kubectl("kustomize", str(folder))
 
@@ -49,16 +50,16 @@ def test_another_namespace_leaves_nothing_of_the_first(
 ):
     kustomization = {
         "namespace": OTHER,
-        "resources": [f"dra-sharing-affinity/{folder}"],
-        "components": [f"dra-sharing-affinity/manifests/components/{name}" for name in components],
+        "resources": [folder],
+        "components": [f"manifests/components/{name}" for name in components],
     }
     assert namespace not in build(control_plane, tmp_path, kustomization)
 
 
 def test_the_operator_works_in_another_namespace(own_control_plane, tmp_path):
     cluster = own_control_plane
-    for title in ("namespace", "autoscaling"):
-        text = build(cluster, tmp_path, example(title))
+    for title, folder in (("namespace", tmp_path), ("autoscaling", tmp_path / "subfolder")):
+        text = build(cluster, folder, example(title))
         assert SYSTEM not in text
         kept = [one for one in yaml.safe_load_all(text) if one["kind"] not in WORKLOADS]
         cluster.kubectl(*APPLY, "--force-conflicts", "-f", "-", stdin=yaml.safe_dump_all(kept))

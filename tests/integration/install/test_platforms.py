@@ -21,6 +21,7 @@ from e2e.errors import ApiError
 from e2e.product import DRIVER_NAMESPACES, MANIFESTS, NAMESPACE, ROOT
 
 DATA = ROOT / "tests/data"
+PAGE = sections((ROOT / "docs/tasks/install.md").read_text())
 REGISTRY = "registry.example.com/team"
 WORKLOAD_CONTROLLERS = ("deployment-controller", "replicaset-controller", "daemonset-controller")
 
@@ -50,8 +51,8 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture(scope="module")
 def installed(cluster: Cluster) -> Cluster:
-    """Operator and both drivers, installed with the commands of README."""
-    blocks = re.findall(r"```sh\n(.*?)```", sections((ROOT / "README.md").read_text())["Install"], re.DOTALL)
+    """Operator and both drivers, installed with the commands of the manual."""
+    blocks = re.findall(r"```sh\n(.*?)```", PAGE["Install from a clone"], re.DOTALL)
     operator, driver = (block for block in blocks if "kubectl apply" in block)
     shell(cluster, operator + driver + driver.replace("driver-nic", "driver-fpga"), REGISTRY=REGISTRY)
     return cluster
@@ -122,7 +123,7 @@ def test_preflight_tries_the_pods(
 
 @pytest.mark.long
 def test_the_page_finds_the_missing_quota(cluster: Cluster, tmp_path: Path) -> None:
-    Reader(cluster, "default", tmp_path).follow((ROOT / "docs/tasks/platforms.md").read_text())
+    Reader(cluster, "default", tmp_path).follow(PAGE["Platforms"])
 
 
 def test_both_drivers_get_pods_and_removing_one_keeps_the_other(installed: Cluster) -> None:

@@ -27,11 +27,6 @@ def test_lint_needs_no_taint(cli: Cli, count: int | None) -> None:
     assert cli.answer("lint", "--target=native", "-f", cli.file(*example()[:count])) == {"findings": []}
 
 
-def test_the_page_shows_the_slice_of_the_example() -> None:
-    page = (recipes.EXAMPLES.parent / "docs/tasks/native.md").read_text()
-    assert yaml.safe_load(page.split("```yaml")[1].split("```")[0]) == example()[0]
-
-
 def test_lint_for_the_operator_names_both_remedies(cli: Cli) -> None:
     (found,) = cli.answer("lint", "-f", cli.file(*example()), code=1)["findings"]
     assert found["message"].endswith("add --target native, or move the extractors to a SharingAffinityDriver")

@@ -9,6 +9,14 @@ the settle time. From this follows what is safe at every moment:
 * generations that differ, a wipe, a publisher in the middle of a change: an incomplete pool under the fence,
   from which nobody allocates;
 * the rule deleted by somebody: it is written again, and metadata goes until the fence has settled anew.
+
+The sidecar has no manifests, but those of 0.1.0-a give it enough rights. It writes these Events:
+
+* ``SidecarReplaced``: the driver has a SharingAffinityDriver. The sidecar ends with exit code 2, also with
+  ``--withdraw``.
+* ``MetadataContested``: the pool has its own extractors, and is left alone.
+* ``MetadataFailing``: five attempts in a row have failed.
+* ``BadExtractors``: the changed file is invalid, so the previous extractors stay.
 """
 
 from __future__ import annotations
@@ -34,7 +42,7 @@ from .slices import is_ours, plan, wanted
 MANY_FAILURES = 5
 REPLACED, CONTESTED = "SidecarReplaced", "MetadataContested"
 FAILING, BAD_EXTRACTORS = "MetadataFailing", "BadExtractors"
-"""Reasons of Events; docs/reference/compatibility.md explains them."""
+"""Reasons of Events; the docstring of this module explains them."""
 SOON = 0.05
 """Seconds until a pass looks whether what was just written is all; what takes several phases goes on then."""
 
