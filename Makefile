@@ -57,6 +57,7 @@ try: python ## who shares a device, who waits and why, without a cluster; FILE= 
 	@exec "$(PY)" -m tools.try_it
 
 kind-up: python ## a kind cluster with the operator and the example driver; run it again after a change
+	@"$(PYTHON)" -m e2e.dockerhost
 	@"$(PYTHON)" -m tools.bootstrap cli
 	@exec "$(PY)" -m e2e.quickstart up
 

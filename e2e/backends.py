@@ -43,12 +43,12 @@ def down(backend: str, name: str) -> None:
 
 
 def choose() -> tuple[str, int, list[str]]:
-    """What shows most in the least time, as (backend, nodes, reasons): `kind` where Docker answers, else
+    """What shows most in the least time, as (backend, nodes, reasons): `kind` where it can run, else
     `local` with two nodes, else a control plane alone, with the reasons for having no nodes."""
-    if (without_docker := kind.missing()) is None:
+    if (without_kind := kind.missing()) is None:
         return "kind", 2, []
     lacking = [str(reason) for reason in probe.missing()]
-    return "local", 0 if lacking else 2, [without_docker, *lacking] if lacking else []
+    return "local", 0 if lacking else 2, [without_kind, *lacking] if lacking else []
 
 
 def of_tests() -> str:

@@ -3,10 +3,9 @@
 import contextlib
 import math
 import os
-import subprocess
 import sys
 
-from e2e import build, recipe, versions
+from e2e import build, dockerhost, recipe, versions
 from e2e.errors import ClusterError
 
 #: CPU minutes with empty caches; README.md in this folder has the measurement.
@@ -16,7 +15,11 @@ DOWNLOAD_MINUTES = 2  # an allowance; it depends on the network
 
 def forecast(choice: str, cores: int, root: bool) -> str:
     """Describe what the demo has to build for this choice of a cluster."""
-    if choice == "kind" or (choice == "auto" and _docker_answers()):
+    if choice == "auto" and not dockerhost.missing():
+        if reason := dockerhost.wrong_cgroups():
+            return f"{reason}. The demo uses a local cluster.\n{forecast('local', cores, root)}"
+        choice = "kind"
+    if choice == "kind":
         return "Kubernetes is not compiled: the demo uses kind. The first run downloads its node image."
     if choice not in ("auto", "local", "control-plane"):
         return ""
@@ -29,13 +32,6 @@ def forecast(choice: str, cores: int, root: bool) -> str:
         f"The first run compiles Kubernetes: about {math.ceil(minutes / cores) + DOWNLOAD_MINUTES} minutes "
         "on this machine. Later runs use the cache.\nFor a result without a build: make try"
     )
-
-
-def _docker_answers() -> bool:
-    try:
-        return subprocess.run(["docker", "version"], capture_output=True, timeout=20).returncode == 0
-    except (OSError, subprocess.TimeoutExpired):
-        return False
 
 
 if __name__ == "__main__":

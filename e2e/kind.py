@@ -15,14 +15,15 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from e2e import interrupts, kindprogram, paths, processes, versions
+from e2e import dockerhost, interrupts, kindprogram, paths, processes, versions
 from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.current import CurrentBackend
 from e2e.errors import ClusterError
+from e2e.images import docker
 from e2e.options import Options
 
-#: The cluster of `make kind-up` has the name that README gives it, and its files are in the clone.
+#: The cluster of `make kind-up` has the name from the quick start, and its files are in the clone.
 QUICK_START = "sharing-affinity"
 KUBEADM = "kubeadm.k8s.io/v1beta4"
 STATIC_PODS = {
@@ -105,7 +106,7 @@ def folder_of(name: str) -> Path:
 
 def node_image(minor: str) -> str:
     """The node image that kind's release lists for this version; `E2E_KIND_IMAGE` names another."""
-    if image := os.environ.get("E2E_KIND_IMAGE") or versions.KIND_IMAGES.get(minor):
+    if image := os.environ.get(dockerhost.NODE_IMAGE) or versions.KIND_IMAGES.get(minor):
         return image
     raise ClusterError(
         f"kind {versions.KIND.version} has no node image of Kubernetes {minor}. "
@@ -176,21 +177,14 @@ class KindBackend(CurrentBackend):
 
 
 def missing() -> str | None:
-    """Why kind cannot be used here, None when it can: asks the daemon, since a client alone does nothing."""
-    try:
-        run = subprocess.run(["docker", "version"], capture_output=True, text=True, timeout=20)
-    except FileNotFoundError:
-        return "there is no program docker"
-    except subprocess.TimeoutExpired:
-        return "docker does not answer"
-    said = run.stderr.strip().rpartition("\n")[2] or f"exit code {run.returncode}"
-    return f"docker does not work: {said}" if run.returncode else None
+    """Say why kind cannot start a cluster here, or None."""
+    return dockerhost.missing() or dockerhost.wrong_cgroups()
 
 
 def up(options: Options) -> Cluster:
     """Create the cluster; one of that name is deleted first."""
     if (reason := missing()) is not None:
-        raise ClusterError(f"no kind cluster without Docker: {reason}")
+        raise ClusterError(f"cannot create a kind cluster: {reason}")
     image = node_image(options.kubernetes)
     _pull(image)
     down(options.name)
@@ -247,7 +241,7 @@ def provide_kubectl(node: str, minor: str, target: Path) -> None:
     target.unlink(missing_ok=True)  # it may be on PATH
     machine = _shell(node, "uname -m").strip()
     if versions.host() == ("linux", versions.ARCHITECTURES.get(machine, machine)):
-        _run("docker", "cp", f"{node}:/usr/bin/kubectl", str(target))
+        docker.save(["docker", "exec", node, "cat", "/usr/bin/kubectl"], target, 0o755)
     else:
         target.symlink_to(kindprogram.find_kubectl(minor).absolute())
 

@@ -1,7 +1,7 @@
 """`make kind-up` and `make kind-down`: a kind cluster with the operator and the example NIC driver.
 
-The result is that of the five commands in README. The cluster has a kubeconfig of its own, so the user's
-contexts stay as they are. This module needs only the packages of the command line.
+The result is that of the five commands in the quick start. The cluster has a kubeconfig of its own, so the
+user's contexts stay as they are. This module needs only the packages of the command line.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from typing import Any
 
 import yaml
 
-from e2e import diagnosis, interrupts, kind, kindprogram, paths, progress
+from e2e import diagnosis, dockerhost, interrupts, kind, kindprogram, paths, progress
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import FAILURES, ClusterError
 from e2e.images import archives
@@ -47,7 +47,7 @@ Start pods that need two subnets. See which NICs they share, and why one pod wai
   sharing-affinity locks
   sharing-affinity explain pod web-3
 
-README.md explains the output, and how to adopt a driver. Remove the cluster with:
+docs/quick-start.md explains the output, and how to adopt a driver. Remove the cluster with:
 
   make kind-down"""
 OUR_PODS = f"/api/v1/pods?labelSelector={OURS}"
@@ -57,12 +57,8 @@ Object = dict[str, Any]
 
 def up() -> None:
     """Create the cluster, or bring the existing one up to date with the checkout."""
-    if (reason := kind.missing()) is not None:
-        raise ClusterError(
-            f"kind needs Docker, but {reason}\n"
-            "Install or start Docker, and check that `docker version` works without sudo.\n"
-            "Without Docker, `make try` shows the same on files."
-        )
+    if problem := dockerhost.obstacle():
+        raise ClusterError(problem)
     start = time.monotonic()
     exists = bool(kind.containers(NAME))
     with _step(f"[1/4] {'Using' if exists else 'Creating'} the kind cluster {NAME}"):
@@ -91,7 +87,7 @@ def down() -> None:
     """Remove the cluster and its kubeconfig. No cluster is fine."""
     folder = kind.folder_of(NAME)
     installed = shutil.which("docker") is not None
-    if installed and (reason := kind.missing()) is not None:
+    if installed and (reason := dockerhost.missing()) is not None:
         raise ClusterError(f"cannot look for the cluster, because {reason}\nStart Docker, and try again.")
     if installed and kind.containers(NAME):
         with _step(f"Removing the kind cluster {NAME}"):

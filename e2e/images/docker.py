@@ -3,6 +3,7 @@
 import ipaddress
 import json
 import os
+import shutil
 import subprocess
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -46,25 +47,42 @@ def default_architecture() -> str:
 
 def build(dockerfile: Path, context: Path, name: str, architecture: str, archive: Path) -> None:
     """Build the image `name` for Linux on an architecture, and save it as `archive`."""
-    partial = archive.with_name(f"{archive.name}.partial")
     index = _index_settings()
     platform = f"linux/{architecture}"
     # Attestations make an image an index with a platform that no node can import.
     settings = {"BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
     # Docker takes the values from the environment, so a password is in no command line.
     flags = [f"--platform={platform}", *(f"--build-arg={variable}" for variable in index)]
-    for command in (
-        ["docker", "build", *flags, f"--tag={name}", f"--file={dockerfile}", str(context)],
-        ["docker", "save", f"--output={partial}", name],
-    ):
-        if subprocess.run(command, env=os.environ | index | settings, stdin=subprocess.DEVNULL).returncode:
-            raise ClusterError(
-                f"docker {command[1]} of {name} for {platform} failed, see above. The build needs its base "
-                "image from Docker Hub, and wheels from your package index. On Debian and Ubuntu, "
-                f"{CHOICE}=apt makes the images from this host's packages instead"
-            )
-    partial.chmod(0o644)  # Docker writes it for its owner only
-    partial.replace(archive)
+    command = ["docker", "build", *flags, f"--tag={name}", f"--file={dockerfile}", str(context)]
+    if subprocess.run(command, env=os.environ | index | settings, stdin=subprocess.DEVNULL).returncode:
+        raise ClusterError(
+            f"docker build of {name} for {platform} failed, see above. The build needs its base "
+            "image from Docker Hub, and wheels from your package index. On Debian and Ubuntu, "
+            f"{CHOICE}=apt makes the images from this host's packages instead"
+        )
+    save(["docker", "save", name], archive, 0o644)
+
+
+def save(command: list[str], target: Path, mode: int) -> None:
+    """Write the output of a Docker command to `target`. A failure leaves no file.
+
+    Docker from snap may not write to hidden folders of the home, such as `~/.cache`. Its confinement also
+    covers files that it inherits, so it gets a pipe.
+    """
+    partial = target.with_name(f"{target.name}.partial")
+    try:
+        with (
+            partial.open("wb") as file,
+            subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as process,
+        ):
+            assert process.stdout is not None
+            shutil.copyfileobj(process.stdout, file)
+        if process.returncode:
+            raise ClusterError(f"{' '.join(command)} failed, see above")
+        partial.chmod(mode)
+        partial.replace(target)
+    finally:
+        partial.unlink(missing_ok=True)
 
 
 def _index_settings() -> dict[str, str]:

@@ -168,12 +168,13 @@ def test_kubectl_on_path_is_taken_within_one_minor_version(pretend, tmp_path, ve
 def test_kubectl_comes_from_the_node_only_if_the_host_can_run_it(pretend, tmp_path, system, machine, copied):
     pretend(system, machine)
     docker = tmp_path / "docker"  # with a node on arm64
-    docker.write_text('#!/bin/sh\ncase $1 in exec) echo aarch64;; cp) echo copied >"$3";; esac\n')
+    docker.write_text('#!/bin/sh\ncase "$1 $3" in "exec sh") echo aarch64;; "exec cat") echo copied;; esac\n')
     docker.chmod(0o755)
     target = tmp_path / "bin" / "kubectl"
     for _ in range(2):
         kind.provide_kubectl("node", "1.37", target)
     if copied:
         assert target.read_text() == "copied\n"
+        assert target.stat().st_mode & 0o111
     else:
         assert target.readlink() == kindprogram.cached("kubectl", versions.KUBECTL)

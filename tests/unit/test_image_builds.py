@@ -12,11 +12,12 @@ from e2e.images import archives, docker
 from e2e.oci import ImageConfig
 
 # What it saves is the command line of the build, and the index that the build was given.
+# Like Docker from snap, it cannot write to a file in the cache.
 DOCKER = """#!/bin/sh
 case $1 in
 version) [ -n "$ENGINE" ] && echo "{\\"Os\\": \\"linux\\", \\"Arch\\": \\"$ENGINE\\"}" ;;
 build) echo "$@" >> "$0.builds"; echo "$* $UV_INDEX_URL" > "$0.image"; [ -z "$BROKEN" ] ;;
-save) cp "$0.image" "${2#--output=}" ;;
+save) [ $# = 2 ] && [ -p /dev/stdout ] && cat "$0.image" && [ -z "$CUT_OFF" ] ;;
 esac
 """
 
@@ -92,6 +93,13 @@ def test_a_failed_build_names_the_other_way_and_is_not_cached(host, monkeypatch)
     monkeypatch.delenv("BROKEN")
     host.image()
     assert len(host.builds()) == 2
+
+
+def test_a_failed_save_leaves_no_file_and_does_not_blame_docker_hub(host, monkeypatch):
+    monkeypatch.setenv("CUT_OFF", "1")
+    with pytest.raises(ClusterError, match=r"^docker save \S+ failed, see above$"):
+        host.image()
+    assert [path for path in host.root.rglob("*") if path.suffix in (".tar", ".partial")] == []
 
 
 def test_a_misspelt_choice_is_refused(host, monkeypatch):

@@ -10,10 +10,11 @@ import pytest
 import yaml
 from harness.transcripts import Script, sections, steps
 
-from e2e import images, kind, kindprogram, quickstart, versions
+from e2e import backends, dockerhost, forecast, images, kind, kindprogram, probe, quickstart, versions
 
 ROOT = Path(__file__).parents[2]
 BUILT = {images.OPERATOR: Path("operator-1.tar"), images.DRIVER: Path("driver-1.tar")}
+CGROUP_V1 = '[ "$1" != info ] || echo 1'
 FILES = ("operator/deployment.yaml", "webhook/deployment.yaml", "driver-nic/daemonset.yaml")
 
 
@@ -25,6 +26,7 @@ def docker(tmp_path, monkeypatch):
         (tmp_path / "docker").write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / "docker").chmod(0o755)
 
+    monkeypatch.delenv(dockerhost.NODE_IMAGE, raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setattr(kind, "folder_of", lambda name: tmp_path / "cluster")
@@ -47,7 +49,44 @@ def test_up_says_what_is_wrong_with_docker(docker, capsys, script, reason):
     assert capsys.readouterr().err.startswith(f"kind-up: kind needs Docker, but {reason}\nInstall or start")
 
 
-@pytest.mark.parametrize("script", [None, "true"], ids=["no Docker", "no containers"])
+def test_up_stops_at_once_on_cgroup_v1(docker, capsys):
+    docker(CGROUP_V1)
+    assert quickstart.main(["up"]) == 1
+    out, err = capsys.readouterr()
+    assert out == ""
+    assert err.startswith("kind-up: Docker uses cgroup v1")
+    assert "to cgroup v2" in err
+
+
+def test_make_checks_docker_before_it_installs_packages():
+    printed = subprocess.check_output(["make", "--dry-run", "kind-up"], cwd=ROOT, text=True)
+    assert printed.index("e2e.dockerhost") < printed.index("tools.bootstrap")
+
+
+@pytest.mark.parametrize(
+    ("info", "code"), [("echo 1", 1), ("echo 2", 0), ("exit 125", 0)], ids=["v1", "v2", "unknown"]
+)
+def test_the_check_needs_no_packages_and_refuses_only_cgroup_v1(docker, info, code):
+    docker(f'[ "$1" != info ] || {info}')
+    command = [sys.executable, "-S", "-m", "e2e.dockerhost"]
+    run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert (run.returncode, run.stderr.startswith("kind-up: Docker uses cgroup v1")) == (code, bool(code))
+
+
+def test_on_cgroup_v1_the_demo_uses_kind_only_with_another_node_image(docker, monkeypatch):
+    docker(CGROUP_V1)
+    monkeypatch.setattr(probe, "missing", list)
+    assert backends.choose() == ("local", 2, [])
+    cause, build = forecast.forecast("auto", 2, root=True).split("\n", 1)
+    assert "cgroup v1" in cause
+    assert build == forecast.forecast("local", 2, root=True)
+
+    monkeypatch.setenv(dockerhost.NODE_IMAGE, "example.com/node:for-v1")
+    assert backends.choose() == ("kind", 2, [])
+    assert "uses kind" in forecast.forecast("auto", 2, root=True)
+
+
+@pytest.mark.parametrize("script", [None, "true", CGROUP_V1], ids=["no Docker", "no containers", "cgroup v1"])
 def test_down_without_a_cluster_is_fine(docker, capsys, tmp_path, script):
     if script:
         docker(script)
@@ -111,8 +150,8 @@ def test_the_driver_keeps_added_flags(manifests):
     assert applied(manifests, running) == (running, [])
 
 
-def test_readme_has_five_commands_for_the_same_cluster():
-    blocks = steps(sections((ROOT / "README.md").read_text())["Quick start"])
+def test_the_page_has_five_commands_for_the_same_cluster():
+    blocks = steps(sections((ROOT / "docs/quick-start.md").read_text())["Start a cluster"])
     (text,) = (step.text for step in blocks if isinstance(step, Script) and "kind create" in step.text)
     node = versions.KIND_IMAGES["1.37"].partition("@")[0]
     overlay = str(quickstart.OVERLAY.relative_to(ROOT))
