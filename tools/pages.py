@@ -3,7 +3,7 @@
 A page says which parts it takes, with links that also work on GitHub:
 
     <!-- include -->
-    See [Install](../README.md#install).
+    See [Limits](../README.md#limits).
 
 On the site, each link of this paragraph is replaced by the section, or by the whole file. Any other link to
 such a file leads to the page that includes it.
@@ -22,7 +22,7 @@ INCLUDE = re.compile(r"^<!-- include -->\n(.+?)(?:\n\n|\Z)", re.MULTILINE | re.D
 SOURCE = re.compile(r"\]\((?:\.\./)+([A-Z]+\.md)(?:#([\w-]+))?\)")
 
 #: The page that has the sections of each file.
-PAGES = {"README.md": "quick-start.md", "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
+PAGES = {"README.md": "index.md", "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
 
 
 def on_config(config: Any) -> None:

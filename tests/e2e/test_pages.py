@@ -1,4 +1,4 @@
-"""README and the pages for users on the two-node cluster: commands work, and print what the pages say."""
+"""The pages for users on the two-node cluster: commands work, and print what the pages say."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from e2e.product import MANIFESTS, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
+QUICK_START = "docs/quick-start.md"
 #: The way on a cluster of your own. tests/long/test_laptop.py runs the quick start, and the adoption.
-README_SECTIONS = ("Install", "Share a device", "Remove everything")
-#: README shows the single node of kind.
+SECTIONS = ("Install from a clone", "Share a device", "Remove everything")
+#: The quick start shows the single node of kind.
 OWN_CLUSTER = {"sharing-affinity-control-plane": "node-a", " of 1 nodes": " of 2 nodes"}
 #: Every `sh` block is run, except for those that contain one of these texts.
 NOT_RUN = (
@@ -25,18 +26,18 @@ NOT_RUN = (
     "make kind-down",  # this and the next two remove the quick start
     "kind delete",
     "docker image rm",
-    "kubectl kustomize manifests/overlays/default",  # test_platforms.py; here README installs with Helm
+    "kubectl kustomize manifests/overlays/default",  # test_platforms.py; here Helm installs
 )
 
 
 def steps_of(page):
     text = (ROOT / page).read_text()
-    if page == "README.md":
+    if page == QUICK_START:
         for shown, here in OWN_CLUSTER.items():
             text = text.replace(shown, here)
-        parts = sections(text)
+        parts = sections((ROOT / "docs/tasks/install.md").read_text()) | sections(text)
         # Its own command installs the driver.
-        return [s for name in README_SECTIONS for s in steps(parts[name]) if not isinstance(s, Driver)]
+        return [s for name in SECTIONS for s in steps(parts[name]) if not isinstance(s, Driver)]
     if page == "docs/tasks/install.md":
         # The page has several ways to install. This is the one with kustomize.
         names = ("Install with kustomize", "Check the installation", "Turn on optional features", "Undo")
@@ -71,7 +72,7 @@ def installed(two_nodes, namespace, page):
             two_nodes.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/tasks/install.md", "docs/tasks/shared-devices.md"])
+@pytest.mark.parametrize("page", [QUICK_START, "docs/tasks/install.md", "docs/tasks/shared-devices.md"])
 def test_every_command_prints_what_the_page_says(two_nodes, installed, namespace, tmp_path, page):
     reader = Reader(two_nodes, namespace, tmp_path)
 
@@ -86,7 +87,7 @@ def test_every_command_prints_what_the_page_says(two_nodes, installed, namespace
                 script = shlex.join(argv)
                 assert changes(script) or "".join(expected).strip(". "), f"{page} shows no output of {script}"
         reader.take(step, driver)
-    if page == "README.md":
+    if page == QUICK_START:
         for folder in ("driver-nic", "overlays/default"):
             left = two_nodes.kubectl("get", "--ignore-not-found", "-o", "name", "-k", str(MANIFESTS / folder))
-            assert left == "", "README does not remove everything"
+            assert left == "", "the quick start does not remove everything"

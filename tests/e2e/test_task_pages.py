@@ -12,7 +12,7 @@ from harness.pods import Pods
 from harness.reader import Reader
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
-from harness.transcripts import Command, Driver, Script, steps
+from harness.transcripts import Command, Driver, Script, sections, steps
 
 from e2e import demo, images, local
 from e2e.cluster import wait_for
@@ -64,7 +64,7 @@ def reader(two_nodes, installed, namespace, tmp_path):
 
 
 def test_pods_with_one_bitstream_open_their_fpga(two_nodes, installed, reader, namespace):
-    """What docs/tasks/real-hardware.md says of the mock, with its DaemonSet and unprivileged pods."""
+    """What profiles/fpga.py says of the mock, with its DaemonSet and unprivileged pods."""
     follow(Driver(("fpga",)), reader, installed)
     template, _ = yaml.safe_load_all((ROOT / "examples/fpga-deployment.yaml").read_text())
     two_nodes.apply({**template, "metadata": {"name": "ml-v1", "namespace": namespace}})
@@ -207,7 +207,8 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
 
 @pytest.mark.long
 def test_the_page_installs_and_removes_the_example_driver(two_nodes, reader):
-    reader.follow((ROOT / "docs/tasks/example-driver.md").read_text())
+    text = sections((ROOT / "docs/quick-start.md").read_text())["Add simulated FPGAs"]
+    reader.follow(text.replace("sharing-affinity-control-plane", "node-a"))
     assert two_nodes.kubectl("get", SLICES) == ""
 
 

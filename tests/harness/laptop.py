@@ -25,7 +25,7 @@ NODE_IMAGE = os.environ.get("LAPTOP_NODE_IMAGE", "")
 BASE_IMAGE = os.environ.get("LAPTOP_BASE_IMAGE", "")
 """The same for the base image of the Dockerfiles, under its name."""
 NODE_TAG = versions.KIND_IMAGES["1.37"].partition("@")[0]
-"""The node image as README names it."""
+"""The node image as the quick start names it."""
 GROUP = f"dra-laptop-{os.getpid()}"
 USER = "dev"
 CUSTOMIZE = (

@@ -1,4 +1,4 @@
-"""What a newcomer does: an ordinary user with Docker and a clone follows README, and runs demo and tests."""
+"""What a newcomer does: an ordinary user with Docker follows the quick start, and runs demo and tests."""
 
 import re
 import shlex
@@ -13,7 +13,7 @@ from harness.reader import Reader
 from harness.transcripts import Driver, Script, sections, steps
 
 ROOT = Path(__file__).parents[2]
-README = sections((ROOT / "README.md").read_text())
+PAGE = sections((ROOT / "docs/quick-start.md").read_text())
 ACTIVATE = ". .cache/kind/activate"
 PODS = (
     "kubectl get pods --all-namespaces -o go-template="
@@ -46,15 +46,15 @@ class User(Reader):
         return run.stdout
 
     def read(self, section):
-        """Take the steps of a section of README. The quick start has installed the driver."""
-        for step in steps(README[section]):
+        """Take the steps of a section of the quick start. Its cluster has the driver."""
+        for step in steps(PAGE[section]):
             if not isinstance(step, Driver):
                 self.take(step, None)
 
 
 def block(section, text):
     """The only `sh` block of a section that contains this text."""
-    (found,) = (s.text for s in steps(README[section]) if isinstance(s, Script) and text in s.text)
+    (found,) = (s.text for s in steps(PAGE[section]) if isinstance(s, Script) and text in s.text)
     return found
 
 
@@ -81,7 +81,7 @@ def assert_nothing_is_left(user):
 
 def test_quick_start_with_make(user):
     start = time.monotonic()
-    printed = user.output(block("Quick start", "make kind-up"))
+    printed = user.output(block("Start a cluster", "make kind-up"))
     user.profile = ACTIVATE
     user.read("Share a device")
     print(f"{printed}\nfrom the clone to two settings on shared devices: {time.monotonic() - start:.0f} s")
@@ -120,16 +120,21 @@ def test_quick_start_with_make(user):
 def test_quick_start_by_hand(user):
     user.profile = f"export PATH={user.laptop.programs()}:$HOME/.local/bin:$PATH"
     start = time.monotonic()
-    user.output(block("Quick start", "kind create cluster"))
-    user.output(block("Quick start", "pipx install"))
+    user.output(block("Start a cluster", "kind create cluster"))
+    user.output(block("Start a cluster", "pipx install"))
     user.read("Share a device")
     print(f"from the clone to two settings on shared devices: {time.monotonic() - start:.0f} s")
     user.read("Adopt a driver")
-    # README shows one pod, because either VLAN can get the first NIC.
+    # The page shows one pod, because either VLAN can get the first NIC.
     user.output("kubectl apply -f examples/two-vlans.yaml")
     user.output("kubectl wait --for=condition=Ready pods --all --timeout=3m")
     held = re.findall(r"(vlan=\d+) +slots \S+ +(\d+)", user.output("sharing-affinity locks"))
     assert sorted(held) == [("vlan=10", "2"), ("vlan=20", "1")]
+    user.output(block("Adopt a driver", "kubectl delete"))
+    user.read("Undo the adoption")
+    # Task pages apply overlays, so the patch of the driver must leave no conflict.
+    user.output("kubectl apply --server-side -k manifests/overlays/quick-start")
+    user.read("Add simulated FPGAs")
     user.output(block("Remove everything", "kind delete cluster"))
     user.output(block("Remove everything", "docker image rm"))
     assert_nothing_is_left(user)

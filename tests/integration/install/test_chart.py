@@ -194,15 +194,12 @@ def test_the_manual_says_what_is_installed(kubectl):
     assert sorted(f"sharing-affinity-{name}" for name in named) == sorted(policies)
 
 
-def test_the_manual_keeps_the_example_driver_to_one_node(kubectl, home, tmp_path):
-    page = (ROOT / "docs/tasks/example-driver.md").read_text()
-    (text,) = re.findall(r'fpga/kustomization.yaml"\n(.*?)```', page, re.DOTALL)
-    clone = os.path.relpath(ROOT, tmp_path)
-    (tmp_path / "kustomization.yaml").write_text(text.replace("../dra-sharing-affinity", clone))
-    (driver,) = (raw for key, raw in kustomized(kubectl, str(tmp_path)).items() if key[0] == "DaemonSet")
-    pod = driver["spec"]["template"]["spec"]
-    assert pod["nodeSelector"] == {"kubernetes.io/hostname": "node-a"}
-    assert pod["containers"][0]["image"].startswith("registry.example.com/")
+def test_the_quick_start_gets_two_fpgas_on_any_node(kubectl, home):
+    plain = kustomized(kubectl, "driver-fpga")
+    (pod,) = (raw["spec"]["template"]["spec"] for key, raw in plain.items() if key[0] == "DaemonSet")
+    assert "nodeSelector" not in pod
+    pod["containers"][0]["args"].append("--devices=2")
+    assert kustomized(kubectl, "overlays/quick-start-fpga") == plain
 
 
 def test_network_policies_can_be_left_out(helm: str, home: None) -> None:
