@@ -4,6 +4,78 @@ A driver author implements ``Profile``. The driver calls ``devices`` and ``extra
 ``decode`` for each config of a claim; ``configure`` for each of its devices; then ``environment`` for its
 containers and ``report`` for its status. ``release`` is called when no claim holds the device any more.
 A ``ShareProfile`` also sets up each share, and gives its containers device nodes and mounts.
+
+The names of a profile:
+
+* `driver`: the name of the DRA driver: a lowercase DNS name of at most 63 characters.
+* `name`: the class of its CDI devices. It begins with an ASCII letter and ends with a letter or digit.
+  Between them, `-`, `_` and `.` are allowed too.
+
+CDI devices have the kind `DRIVER/NAME`. CDI allows no digit at the start, so the driver `5g.example.com`
+gets the kind `dra_5g.example.com/NAME`. Claims and slices use the plain name.
+
+`devices` returns a list of `affinity_driver.profiles.base.Device`:
+
+* `name`: a DNS label, such as `eth1`.
+* `attributes`: as in a ResourceSlice, such as `{"numaNode": {"int": 0}}`.
+* `capacity`: as in a ResourceSlice. `{"slots": self.slot_capacity()}` lets `default_slots` claims share the
+  device.
+* `shareable=True`: publishes `allowMultipleAllocations`. Each capacity of such a device needs a
+  `requestPolicy`; other devices cannot have one.
+* `taints=()`: up to 15 taints, as in a ResourceSlice.
+
+`affinity_driver.state.prepared.Share` is the part of a device that one request of a claim has got:
+
+* `device`, `pool`, `request`: their names in the claim's allocation.
+* `share_id`: the allocation's `shareID`, or `None` if the device is not shareable.
+* `keys`: the value of each extractor. Values are strings, also for numbers and booleans.
+* `settings`: the merged results of `decode`.
+* `consumed`: the amount of each capacity, such as `{"slots": "1"}`.
+* `admin`: whether this is admin access. Then `keys` may be empty.
+
+`decode_fields(parameters, {(API_VERSION, KIND): FIELDS})` of `affinity_driver.profiles.config` implements
+`decode`. `FIELDS` has a `Field(check, required=False)` for each name. Other names raise `ConfigError`.
+
+* `text(limit)`: a printable string of 1 to `limit` characters.
+* `integer(lowest, highest)`: an integer within these bounds.
+* `boolean()`: `true` and `false`.
+* your own function: it returns the value, such as a decimal number or one of several words. To
+  refuse, it raises `ValueError`.
+
+A `Field` only checks a config. To keep pods with different values apart, add an extractor.
+
+`extractors` returns a list of `sharing_affinity.api.Extractor(name, expression, api_group, kind)`. You need
+no CEL for a field with text, a number or a boolean: `expression_for` returns its expression.
+For `frequencyMHz: 1090` and `biasTee: false`, `configure` gets the keys `{"frequencyMHz": "1090",
+"biasTee": "false"}`. Write a nested field with dots, as in `tuner.frequencyMHz`.
+A claim must set each key, in its own config or through its DeviceClass. Only a SharingAffinityDriver can
+give a key a default.
+
+`self.options` is an `affinity_driver.profiles.ProfileOptions` with these flags of `affinity-driver`:
+
+* `devices=2`: `--devices`, read by your `devices`, if it simulates them.
+* `slots=None`: `--slots`, read by `slot_capacity()`, in place of `default_slots`.
+* `program_seconds=None`: `--program-seconds`, read by `self.hardware`, in place of the class value.
+* `pkey=False`: `--pkey`, read by the example NIC driver.
+
+`self.hardware` is an `affinity_driver.hardware.MockDevices`. It keeps the values of each device in a file.
+They survive a restart of the driver, and with `survives_reboot = True` also a reboot.
+
+* `program(device, values)`: stores the values, unless the device has them. Takes `program_seconds`, except
+  in `testing.Node`. Raises `HardwareError` if the device has a fault.
+* `values(device)`: returns the stored values, or `{}`.
+* `reset(device)`: removes them.
+* `fault(device)`: returns the text of the file `DEVICE.fault` in `directory`, or `""`. Create this file to
+  break a device. The inherited `Profile.fault` calls this.
+* `directory`: is the folder of these files, below the driver's plugin directory. It may not exist yet.
+
+If the cluster's custom resource definitions do not know `keepsSetting`, the driver publishes its pool
+without it, and writes the Event DroppedFields.
+It sends the field again after a minute or more, until the API server stores it. This changes no generation,
+so no pod waits.
+
+Shares need the base class `ShareProfile`. New methods of `Profile` could collide with those of existing
+profiles, and a misspelt one would go unnoticed.
 """
 
 from abc import ABC, abstractmethod

@@ -8,6 +8,10 @@
 | only other values | -1 |
 
 Devices and nodes are ordered by the same rule, :func:`rank`.
+
+A clean device can be spared if half of the devices that the pod could use stay clean (`--clean-reserve`).
+It can always be spared if the driver has neither required keys nor `shareWithin`.
+The points of several keys and devices are added.
 """
 
 from __future__ import annotations
