@@ -3,7 +3,11 @@
 #
 #   sharing-affinity simulate -f examples/dra-example-driver.yaml
 #
-# docs/reference/drivers.md has the steps. On a cluster with the driver, you need only the first object.
+# On Kubernetes 1.37 or newer, install https://github.com/kubernetes-sigs/dra-example-driver/tree/31914ce with the
+# Helm values gpuAllowMultipleAllocations=true and kubeletPlugin.numDevices=2. Then apply only the first object.
+# A claim needs capacity.requests for both memory and compute. Otherwise it takes a whole GPU.
+# To start such pods, run `sharing-affinity verify --driver gpu.example.com -f examples/dra-example-driver.yaml`.
+# Leave out --yes: the driver refuses no settings.
 ---
 # The driver applies the last config. The defaults are those that it assumes.
 apiVersion: sharingaffinity.dev/v1alpha1

@@ -5,6 +5,7 @@ from harness import extended
 from harness.adopted import adoptable
 from harness.operator import STEADY_LEASE
 from harness.reader import Reader
+from harness.transcripts import sections
 
 from e2e.product import ROOT
 
@@ -31,8 +32,19 @@ def test_a_driver_is_adopted_changed_and_given_back(two_nodes, installed, namesp
     reader = Reader(two_nodes, namespace, tmp_path)
     adopt, undo = page("drivers.md").split("\n## Undo\n")
     reader.follow(adopt, lambda profile: installed.driver("--fence-settle=1", profile=profile))
-    reader.follow(page("change-extractors.md"))
+    reader.follow(page("cel.md").split("\n## Change extractors while pods run\n")[1])
     reader.follow(page("extended-resources.md"))
     reader.follow(undo)
     reader.check("kubectl get sad,devicetaintrules -o name | wc -l", ["0"])
+    reader.check("kubectl get sharingaffinityslices -o name", ["...nic.sharingaffinity.dev-node-a"])
+
+
+def test_tiers_are_kept_apart_without_gpus(two_nodes, installed, namespace, tmp_path):
+    reader = Reader(two_nodes, namespace, tmp_path)
+    trial, undo = sections(page("similar-pods.md"))["Try it without GPUs"].split("Put the cluster back")
+    reader.follow(trial, lambda profile: installed.driver("--fence-settle=1", profile=profile))
+    for row in ("tier=online slots 14/16 2", "tier=offline slots 15/16 1"):
+        reader.check("sharing-affinity locks", ["...", f"... {row} ..."])
+    reader.follow(undo)
+    reader.check("kubectl get sad,devicetaintrules,pods -o name | wc -l", ["0"])
     reader.check("kubectl get sharingaffinityslices -o name", ["...nic.sharingaffinity.dev-node-a"])

@@ -35,7 +35,7 @@ def build_image(project, root):
     """
     (base, dependencies, _), config = archives._contents(archives.DRIVER, ROOT, versions.go_architecture())
     pip = {"PATH": f"{Path(sys.executable).parent}:{os.defpath}", "PIP_NO_DEPS": "1", **tutorial.OFFLINE}
-    tutorial.run(project, pip, on_page(r"pip wheel .*"))
+    tutorial.run(project, {**pip, "CLONE": str(ROOT)}, on_page(r"pip wheel .*"))
     (root / "project").mkdir(parents=True)
     for word, rest in re.findall(r"(?m)^(\w+) (.*)", (project / "Dockerfile").read_text()):
         match word:

@@ -12,7 +12,7 @@ from e2e.product import ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
-PAGE = (ROOT / "docs/reference/drivers.md").read_text()
+PAGE = (ROOT / "docs/tasks/similar-pods.md").read_text()
 (TIERS,) = recipes.objects("gpu-tiers", "SharingAffinityDriver")
 TIER = "example.com/tier"
 #: The object, two pods that it keeps apart, and their locks.

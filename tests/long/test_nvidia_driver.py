@@ -19,6 +19,8 @@ from e2e.product import ROOT
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
 SETTINGS, SIMILAR = ((ROOT / f"docs/tasks/{name}.md").read_text() for name in ("nvidia", "similar-pods"))
+# tests/e2e/test_driver_pages.py runs the section with the example driver.
+SIMILAR = SIMILAR.replace(sections(SIMILAR)["Try it without GPUs"], "")
 SHORT, LONG, PLAIN = recipes.objects("nvidia-time-slicing", "ResourceClaimTemplate")
 TIER = "example.com/tier"
 

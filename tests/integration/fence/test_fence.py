@@ -74,7 +74,7 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
     assert rule(site)["spec"] == before["spec"]
 
     (renew,) = re.findall(
-        r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/reference/drivers.md").read_text()
+        r"`(kubectl patch devicetaintrule .*?)`", (ROOT / "docs/tasks/drivers.md").read_text()
     )
     shell(site.cluster, renew.replace("DRIVER", site.driver))
     assert rule(site)["spec"]["taint"]["timeAdded"] > before["spec"]["taint"]["timeAdded"]
@@ -85,7 +85,7 @@ def test_the_rule_can_be_renewed_but_not_deleted_or_weakened(operator, kubeconfi
 def test_the_override_opens_the_rule_once(operator, site):
     contend(site)
     (override,) = re.findall(
-        r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/reference/drivers.md").read_text()
+        r"`(kubectl annotate devicetaintrule .*?)`", (ROOT / "docs/tasks/drivers.md").read_text()
     )
     shell(site.cluster, override.replace("DRIVER", site.driver))
     patch(site, {"spec": {"taint": {"effect": "None"}}})
@@ -170,17 +170,22 @@ def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane, tmp_
     _, close, turn_off, _remove, _cleanup, definitions, reopen = page.split("\n## ")[2].split("\n### ")
     (turn_off, _built_in), (definitions,) = steps(turn_off), steps(definitions)
     reader = Reader(site.cluster, "default", tmp_path)
+    removals = (
+        "kubectl delete deployment -n sharing-affinity-system sharing-affinity-operator",
+        definitions.text,
+    )
+
+    def warned():
+        return [WARNING in shell(site.cluster, f"{step.strip()} --dry-run=server") for step in removals]
+
     with running(install(site.cluster), *FLAGS):
         contend(site)
+        shell(site.cluster, "kubectl apply --server-side -k manifests/operator")
+        eventually("warnings while the driver is adopted", lambda: all(warned()))
         reader.follow(close)
         assert WARNING in shell(site.cluster, shlex.join(turn_off.argv))
         eventually("the rule to go", lambda: rule(site) is None)
-    shell(site.cluster, "kubectl apply --server-side -k manifests/operator")
-    for step in (
-        "kubectl delete deployment -n sharing-affinity-system sharing-affinity-operator",
-        definitions.text,
-    ):
-        assert WARNING in shell(site.cluster, f"{step.strip()} --dry-run=server")
+        eventually("no warning without an adopted driver", lambda: not any(warned()))
     shell(site.cluster, "kubectl delete --wait=false -k manifests/overlays/local")
     eventually("cleanup", lambda: command(site.cluster.kubeconfig, "cleanup", "--yes").returncode == 0)
     site.run("late", "subnet-c")

@@ -1,4 +1,4 @@
-"""The pages on CEL are true: their commands work, idioms fit the budget, refused expressions exceed it."""
+"""The page on CEL is true: its commands work, idioms fit the budget, refused expressions exceed it."""
 
 from __future__ import annotations
 
@@ -13,12 +13,13 @@ from sharing_affinity import extraction
 from sharing_affinity.api import names
 
 TEXT = (Path(__file__).parents[3] / "docs/tasks/cel.md").read_text()
-REFERENCE = (Path(__file__).parents[3] / "docs/reference/cel.md").read_text()
+#: tests/e2e/test_driver_pages.py runs the other part.
+ON_FILES, _ = TEXT.split("\n## Change extractors while pods run\n")
 ENVIRONMENT = extraction.environment()
 IDIOMS = re.findall(r"```cel\n(.*?)```", TEXT, re.S)
 REFUSED = [
     line.split("|")[1:4]
-    for line in REFERENCE.split("### What admission refuses")[1].split("\n## ")[0].splitlines()
+    for line in TEXT.split("### What admission refuses")[1].split("\n## ")[0].splitlines()
     if line.startswith("| `")
 ]
 
@@ -52,7 +53,7 @@ def test_optional_numbers_and_booleans_give_their_values() -> None:
 
 def test_the_commands_print_what_the_page_shows(cli, tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
-    for step in steps(TEXT):
+    for step in steps(ON_FILES):
         if isinstance(step, File):
             Path(step.name).write_text(step.text)
         else:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import affinity_driver
 from sharing_affinity.checks.lint import slices
 from sharing_affinity.manifests.documents import read
 
 ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "docs/reference/driver-contract.md").read_text()
-PYTHON = (ROOT / "docs/reference/python-library.md").read_text()
 
 
 def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:
@@ -23,7 +23,7 @@ def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:
 
 
 def test_files_exist() -> None:
-    names = re.findall(r"`([\w/.]+(?:\.py|/))`", PYTHON[PYTHON.index("## Find your way in the code") :])
+    names = re.findall(r"`([\w/.]+(?:\.py|/))`", affinity_driver.__doc__ or "")
     assert names
     for name in names:
         assert (ROOT / "driver/affinity_driver" / name).exists() or (ROOT / name).exists(), name

@@ -1,7 +1,5 @@
 """The helper for authors' tests: it shows what a container gets, and finds profiles that are wrong."""
 
-import re
-import runpy
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,10 +8,10 @@ import pytest
 from affinity_driver.errors import ClaimChangedError, ConfigError, HardwareError, IncompatibleError
 from affinity_driver.profiles import ProfileOptions
 from affinity_driver.profiles.base import DeviceNode, Mount, ShareProfile
-from affinity_driver.profiles.config import decode_fields
+from affinity_driver.profiles.config import Field, boolean, decode_fields, integer
 from affinity_driver.profiles.nic import KIND, V1, V1BETA1, NicProfile
 from affinity_driver.testing import Node
-from sharing_affinity.api import Extractor
+from sharing_affinity.api import Extractor, expression_for
 
 A = {"apiVersion": V1, "kind": KIND, "subnet": "a"}
 OLD_A = {"apiVersion": V1BETA1, "kind": KIND, "subnetID": "a"}
@@ -146,14 +144,13 @@ def test_the_check_finds_a_refusal_that_no_extractor_foresees(tmp_path, error, g
         Node(OneMtu, tmp_path).check_sharing("eth1", *groups)
 
 
-def test_the_manuals_number_and_boolean_are_keys_without_cel(tmp_path):
-    page = (Path(__file__).parents[3] / "docs/reference/python-library.md").read_text()
-    (tmp_path / "example.py").write_text(re.search(r"(?s)### Extractor.*?```python\n(.*?)```", page)[1])
-    example = runpy.run_path(str(tmp_path / "example.py"))
-    version, kind = f"{example['GROUP']}/v1", example["KIND"]
+def test_a_number_and_a_boolean_are_keys_without_cel(tmp_path):
+    group, kind = "radio.example.com", "RadioConfig"
+    version = f"{group}/v1"
+    fields = {"frequencyMHz": Field(integer(24, 1766)), "biasTee": Field(boolean())}
     profile = changed(
-        extractors=lambda _: example["EXTRACTORS"],
-        decode=lambda _, parameters: decode_fields(parameters, {(version, kind): example["FIELDS"]}),
+        extractors=lambda _: [Extractor(name, expression_for(name), group, kind) for name in fields],
+        decode=lambda _, parameters: decode_fields(parameters, {(version, kind): fields}),
     )
     node = Node(profile, tmp_path)
     planes = {"apiVersion": version, "kind": kind, "frequencyMHz": 1090, "biasTee": False}

@@ -55,15 +55,11 @@ def lending_environment(folder):
 
 
 def test_a_copy_is_installed_with_the_wheel_and_tested_and_simulated(tmp_path):
-    (tmp_path / "dra-sharing-affinity").symlink_to(ROOT)
     project = tutorial.copy(tmp_path)
-    environment = lending_environment(project / ".venv")
+    environment = lending_environment(project / ".venv") | {"CLONE": str(ROOT)}
     _copy_and_activate, *commands = tutorial.commands("Copy the project", "Build the image")
     for command in commands:
         tutorial.run(project, environment, *command)
-    script, shown = steps((ROOT / "docs/tasks/real-hardware.md").read_text())
-    (project / script.name).write_text(script.text)
-    tutorial.run(project, environment, " ".join(shown.argv), shown.expected)
     library = tutorial.run(project, environment, "python -c 'import affinity_driver as a; print(a.__file__)'")
     assert Path(library).resolve().is_relative_to(project)
     deployed = yaml.safe_load((project / "deploy/deviceclass.yaml").read_text())

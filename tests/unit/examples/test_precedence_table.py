@@ -1,4 +1,4 @@
-"""The table of docs/reference/drivers.md on `default` and `configPrecedence` shows the keys of claims."""
+"""The table of docs/tasks/cel.md on `default` and `configPrecedence` shows the keys of claims."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ import pytest
 import yaml
 from harness import objects as o
 
-PAGE = (Path(__file__).parents[3] / "docs/reference/drivers.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs/tasks/cel.md").read_text()
 SECTION = PAGE.split("## Defaults and several configurations")[1].split("\n## ")[0]
 ROWS = [row.strip("| ").split(" | ") for row in re.findall(r"^\|.*", SECTION, re.MULTILINE)[2:]]
 #: For each row, the modes in the configs of the class and of the claim.

@@ -44,7 +44,6 @@ def test_lint_finds_nothing(cli, recipe):
     [
         ("tasks/nvidia", [NVIDIA]),
         ("tasks/network-recipes", [CNI, ALIGNED, "any-subnet"]),
-        ("reference/drivers", [EXAMPLE]),
     ],
 )
 def test_pages_show_the_tested_objects(page, shown):
@@ -53,10 +52,9 @@ def test_pages_show_the_tested_objects(page, shown):
 
     tested = [one for recipe in shown for one in recipes.objects(recipe, "SharingAffinityDriver")[-1:]]
     adopted = [block for block in blocks if block.get("kind") == "SharingAffinityDriver"]
-    # tests/long/test_cpu_driver.py takes that driver's object from the page.
-    assert [one for one in adopted if one["metadata"]["name"] != "dra.cpu"] == tested
+    assert adopted == tested
     templates = [block for block in blocks if block.get("kind") == "ResourceClaimTemplate"]
-    for template, recipe in zip(templates, (one for one in shown if one != EXAMPLE), strict=True):
+    for template, recipe in zip(templates, shown[-1:], strict=True):
         assert template["spec"] in [one["spec"] for one in recipes.objects(recipe, "ResourceClaimTemplate")]
 
 
