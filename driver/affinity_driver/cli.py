@@ -2,6 +2,8 @@
 
 Exit codes: 0 good, 1 something is wrong (``doctor``), 2 bad input, 3 no access to the
 API server or to the node's folders.
+
+Only ``run`` and ``doctor`` need the extra ``driver``, so they import the modules with gRPC themselves.
 """
 
 import argparse
@@ -19,9 +21,8 @@ import structlog
 from sharing_affinity import __version__
 from sharing_affinity._boolean_flags import BooleanParser
 
-from . import _command, doctor, node_status, probes
+from . import _command, node_status
 from .deprecated import commands as deprecated
-from .driver import Driver, DriverOptions, instance_name
 from .hardware import MockDevices, boot_id
 from .kube import AccessError, KubeClient, Login
 from .kubeletplugin.sockets import SocketPathError
@@ -78,7 +79,7 @@ def parser() -> argparse.ArgumentParser:
     )
     levels = ["debug", "info", "warning", "error"]
     add("--log-level", choices=levels, default="info", help="minimum log level (default: %(default)s)")
-    run.set_defaults(function=_run, driver_class=Driver)
+    run.set_defaults(function=_run, driver_class=None)
     deprecated.add_flags(run)
 
     status = commands.add_parser("status", help="show devices and prepared claims on this node")
@@ -151,6 +152,9 @@ def _positive(text: str) -> int:
 
 
 def _run(arguments: argparse.Namespace) -> int:
+    from . import probes
+    from .driver import Driver, DriverOptions, instance_name
+
     configure(arguments.log_format, arguments.log_level)
     log = structlog.get_logger("affinity_driver")
     if not arguments.node_name:
@@ -173,7 +177,7 @@ def _run(arguments: argparse.Namespace) -> int:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda received, _: signals.put(received))
     try:
-        driver: Driver = a.driver_class(options, _api(arguments))
+        driver: Driver = (a.driver_class or Driver)(options, _api(arguments))
         checks = {"/healthz": driver.unhealthy, "/readyz": driver.unready}
         # Before the driver: once it has started, the kubelet knows its sockets.
         stop_http = (
@@ -210,6 +214,8 @@ def _status(arguments: argparse.Namespace) -> int:
 
 
 def _doctor(arguments: argparse.Namespace) -> int:
+    from . import doctor
+
     if not arguments.node_name:
         return _command.fail("set --node-name or $NODE_NAME", BAD_INPUT)
     directory, kind_class = _command.directory(arguments).absolute(), find(arguments.profile).name

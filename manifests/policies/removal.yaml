@@ -8,6 +8,10 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   failurePolicy: Ignore
+  # The operator writes the parameter. Until it has run once, there is no sharing affinity to lose.
+  paramKind:
+    apiVersion: resource.k8s.io/v1
+    kind: DeviceClass
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -36,6 +40,11 @@ spec:
     - name: keepsRule
       expression: >-
         request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
+    - name: adopted
+      expression: >-
+        request.kind.kind == 'SharingAffinityDriver' ||
+        params.metadata.?ownerReferences.orValue([]).exists(owner,
+        owner.kind in ['SharingAffinityDriver', 'DeviceTaintRule'])
     - name: locks
       expression: >-
         request.operation != 'UPDATE' ? [[], []] : [dyn(oldObject), dyn(object)].map(one,
@@ -47,7 +56,7 @@ spec:
     - expression: size(variables.removed) == 0
       messageExpression: >-
         'this change removes ' + variables.removed.join(', ') + ', so pods that differ in it can share a device'
-    - expression: request.operation == 'UPDATE' || variables.keepsRule
+    - expression: request.operation == 'UPDATE' || variables.keepsRule || !variables.adopted
       message: >-
         when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings.
         docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
@@ -60,4 +69,9 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
 spec:
   policyName: sharing-affinity-removal
+  paramRef:
+    selector:
+      matchLabels:
+        sharingaffinity.dev/parameter: fence
+    parameterNotFoundAction: Allow
   validationActions: [Warn]

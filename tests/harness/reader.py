@@ -24,7 +24,8 @@ DAEMONSET = "manifests/driver-nic/daemonset.yaml"
 WARNS = ("sharing-affinity simulate", "kubectl drain")
 #: With such a line, a command ends with 1: a pod waits, a drain gives up, or a check fails.
 FAILURE = re.compile(
-    r"pod \S+: (?!AlreadyAllocated on node \S+$)|\d+ pods \(.*\): (?!AlreadyAllocated|Allocatable)"
+    r"pod \S+: (?!(?:Running|AlreadyAllocated) on node \S+$)"
+    r"|\d+ pods \(.*\): (?!Running|AlreadyAllocated|Allocatable)"
     r"|error when evicting|wrong |Do one of these"
 )
 

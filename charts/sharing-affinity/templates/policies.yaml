@@ -701,14 +701,19 @@ spec:
       resources:
       - deployments
       scope: '*'
+  paramKind:
+    apiVersion: resource.k8s.io/v1
+    kind: DeviceClass
   validations:
   - expression: size(variables.removed) == 0
     messageExpression: '''this change removes '' + variables.removed.join('', '') + '', so pods that differ in it can share a device'''
-  - expression: request.operation == 'UPDATE' || variables.keepsRule
+  - expression: request.operation == 'UPDATE' || variables.keepsRule || !variables.adopted
     message: when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings. docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
   variables:
   - expression: request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
     name: keepsRule
+  - expression: request.kind.kind == 'SharingAffinityDriver' || params.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['SharingAffinityDriver', 'DeviceTaintRule'])
+    name: adopted
   - expression: 'request.operation != ''UPDATE'' ? [[], []] : [dyn(oldObject), dyn(object)].map(one, one.spec.sharingAffinity.filter(e, !e.?preferred.orValue(false)).map(e, ''key '' + string(e.name)) + (has(one.spec.shareWithin) ? [''shareWithin''] : []))'
     name: locks
   - expression: variables.locks[0].filter(name, !(name in variables.locks[1]))
@@ -916,6 +921,11 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  paramRef:
+    parameterNotFoundAction: Allow
+    selector:
+      matchLabels:
+        sharingaffinity.dev/parameter: fence
   policyName: sharing-affinity-removal
   validationActions:
   - Warn

@@ -9,9 +9,6 @@ from typing import Any
 
 from affinity_driver import _command
 
-from .fence import DRIVERS, Fence
-from .probe import probe
-
 SUCCESSORS = {
     "extractors": "`sharing-affinity extractors`",
     "metadata-sidecar": "a SharingAffinityDriver (see docs/tasks/upgrade-from-0-1.md)",
@@ -31,6 +28,7 @@ def parser() -> argparse.ArgumentParser:
     # Imported here, so that a driver which runs today's commands loads none of this.
     from sharing_affinity.cli import CommandError, extractors
 
+    from .probe import probe
     from .sidecar import command as sidecar
 
     def run_probe(arguments: argparse.Namespace) -> int:
@@ -60,13 +58,15 @@ class _ChooseFence(argparse.Action):
     def __call__(
         self, parser: object, arguments: argparse.Namespace, value: Any, flag: object = None
     ) -> None:
+        from .fence import DRIVERS  # needs gRPC, which the help does not
+
         _warn("--fence", "the taint, which is the default, or --no-affinity")
         arguments.driver_class = DRIVERS[value]
 
 
 def add_flags(run: argparse.ArgumentParser) -> None:
     """Add the hidden flags of ``run``."""
-    choices = [fence.value for fence in Fence]
+    choices = ["taint", "count", "none"]
     run.add_argument("--fence", choices=choices, action=_ChooseFence, help=argparse.SUPPRESS)
 
 

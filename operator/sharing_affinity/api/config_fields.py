@@ -126,6 +126,8 @@ def _meant_for(configs: Sequence[Mapping[str, Any]], expression: str) -> Sequenc
 def wanted(extractor: Extractor, configs: Sequence[Mapping[str, Any]]) -> str:
     """Name the fields and the kind of config that give a key its value, in the version of ``configs``."""
     fields = _meant_for([*filter(extractor.reads, configs)], extractor.expression)
+    if not configs:  # one way is enough, so leave out the fields of special versions
+        fields = [field for field in fields if "apiVersion" not in field.config_type] or fields
     by_type: dict[str, dict[str, None]] = {}
     for field in sorted(fields, key=lambda field: len(field.config_type)):
         by_type.setdefault(_config(extractor, field.config_type), {})[_quoted(field.path)] = None

@@ -893,9 +893,9 @@ _RANK: Final[Mapping[Cause, int]] = {cause: rank for rank, cause in enumerate(Ca
 CORRECTABLE: Final = (Cause.NO_KEYS, Cause.REQUEST_POLICY, Cause.TOO_LARGE, Cause.TOGETHER)
 """The causes whose advice a `Correction` replaces."""
 
-_STAY: Final = "the holders do not end by themselves, so "
-_FREE_ONE: Final = "add devices, or free one; `kubectl sharing-affinity capacity` says whether a drain can"
-_NO_ROOM: Final = "the pods on the nodes do not end by themselves, so add a node with matching devices"
+_STAY: Final = "long-running pods use the devices, so "
+_FREE_ONE: Final = "add a device, or stop these pods"
+_NO_ROOM: Final = "long-running pods fill the nodes, so add a node with matching devices"
 _WITHOUT_WAITING: Final[Mapping[Cause, str]] = {
     **dict.fromkeys(
         (Cause.LOCKED, Cause.CLOSED, Cause.IN_USE, Cause.TOGETHER, Cause.AWAITS_HOLDERS, Cause.ALSO_FULL),
@@ -907,11 +907,11 @@ _WITHOUT_WAITING: Final[Mapping[Cause, str]] = {
     **dict.fromkeys((Cause.WITHDRAWN, Cause.WITHDRAWN_DEVICE), _STAY + "add devices"),
     Cause.NO_CAPACITY: _STAY + "ask for less, or add devices",
     Cause.UNKNOWN_LOCK: _STAY
-    + "add devices, or delete their pods; `kubectl sharing-affinity locks` lists them",
-    Cause.GANG_WITHOUT_ROOM: "the pods in the way do not end by themselves, so add nodes or devices",
+    + "add devices, or delete these pods; `kubectl sharing-affinity locks` lists them",
+    Cause.GANG_WITHOUT_ROOM: "long-running pods are in the way, so add nodes or devices",
     Cause.BUDGET_IN_THE_WAY: _STAY + "add devices, or let the budget allow more disruptions",
     Cause.GROUP_IN_THE_WAY: _STAY + "add devices, or delete the {pods} pod(s) of the group",
-    Cause.COULD_CLOSE: "its holders do not end by themselves; with --lock-preemption=close, the pod gets the "
+    Cause.COULD_CLOSE: "long-running pods use it; with --lock-preemption=close, the pod gets the "
     "device once they are stopped",
 }
 """The advice in place of waiting, if the pods in the way do not end by themselves."""

@@ -194,7 +194,8 @@ def add_schedulers(parser: argparse._ActionsContainer) -> None:
         "--scheduler-names",
         default=_SCHEDULERS,
         metavar="NAME,...",
-        help="allocate for pods with these schedulerNames; docs/limitations.md says which are safe "
+        help="allocate for pods with these schedulerNames; list only schedulers that bind a pod to the "
+        "node of its allocated claims, so never KAI "
         f"(default: {_SCHEDULERS})",
     )
 

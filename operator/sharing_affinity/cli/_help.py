@@ -23,7 +23,7 @@ GROUPS: Final = {
 """The commands by who needs them. docs/reference/commands.md has the same groups."""
 
 _STATE = '"locks" for devices, "explain" for pending pods, or "doctor" for the installation'
-_CHECKS = '"lint" for files, "doctor" for the installation, or "verify" to try a driver with pods'
+_CHECKS = '"lint" for files, "preflight" before a change, "doctor" after it, or "verify" to try a driver'
 _INSTEAD: Final = {
     **dict.fromkeys(("status", "get", "list", "ls", "show", "info", "describe"), _STATE),
     **dict.fromkeys(("check", "validate", "test"), _CHECKS),
@@ -34,8 +34,8 @@ _INSTEAD: Final = {
     **dict.fromkeys(("unlock", "evict"), '"drain"; a device unlocks when its last claim is released'),
     "devices": '"locks"',
     "logs": '"kubectl logs" for the operator\'s log, or "locks" for devices',
-    "install": "Helm or kubectl, as docs/tasks/install.md shows",
-    "uninstall": 'Helm or kubectl and then "cleanup", as docs/tasks/uninstall.md shows',
+    "install": 'Helm or kubectl, with "preflight" before and "doctor" after',
+    "uninstall": 'Helm or kubectl and then "cleanup", but first keep new pods off the shared devices',
 }
 """Commands of kubectl and of similar programs, and what does their work here."""
 _OPTIONAL_FLAG = re.compile(r" \[-(?:[^][]|\[[^][]*\])*\]")

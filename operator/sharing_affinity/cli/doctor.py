@@ -27,7 +27,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "doctor",
-        help="check the running installation and its drivers; changes nothing",
+        help="after a change, or if something fails: check the installation",
         description="Check the API server, the operator's leader and version, admission policies, webhook, "
         "every driver, autoscalers and node groups, Kueue, and the nodes' container runtimes. "
         "Policies and webhook are tried with dry runs; nothing is changed. "

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -178,6 +178,13 @@ def _asks_what_if(args: argparse.Namespace) -> bool:
     return bool(given_options(args))
 
 
+def _running(simulation: Simulation, pods: Iterable[Pod]) -> set[tuple[str, str]]:
+    """Find the pods that run. The phase is not enough, because a pod keeps it on a node that is down."""
+    from sharing_affinity.inspection import stuck_holders
+
+    return {pod.key for pod in pods if pod.phase == "Running" and not stuck_holders.of_pod(simulation, pod)}
+
+
 def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON], form: str) -> list[JSON]:
     from sharing_affinity.cli._printing import explanations, formats
     from sharing_affinity.inspection.explanation import explanation
@@ -186,7 +193,8 @@ def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON]
     if form in _FOR_PROGRAMS:
         sys.stdout.write(formats.as_text(content, form))
     else:
-        explanations.show(content, wide=form == "wide")
+        pod = simulation.every_pod[content["namespace"], content["name"]]
+        explanations.show(content, wide=form == "wide", running=_running(simulation, [pod]))
     return [content]
 
 
@@ -241,7 +249,7 @@ def _explain_groups(
     if form in _FOR_PROGRAMS:
         sys.stdout.write(formats.as_text(content, form))
     else:
-        explanations.show_groups(content, wide=form == "wide")
+        explanations.show_groups(content, wide=form == "wide", running=_running(simulation, pods))
     return [group["answer"] for group in content["groups"]], lack is None or lack.intended
 
 

@@ -29,7 +29,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "lint",
-        help="check extractors, slices and workloads; needs no cluster",
+        help="while you write files: check them without a cluster",
         description="Check SharingAffinitySlices and SharingAffinityDrivers: schema, CEL expressions, their "
         "cost, and the rules of pools. ResourceSlices are optional. With them, also the pool's size and its "
         "taints are checked. SharingAffinityNodeGroups are checked against their schema. Pods, workloads, "

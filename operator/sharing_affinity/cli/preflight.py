@@ -35,7 +35,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "preflight",
-        help="check a cluster before an install, an upgrade or a new driver",
+        help="before you install, upgrade or adopt a driver: check the cluster",
         description="Check a cluster before an install or upgrade: Kubernetes version, feature gates, your "
         "permissions, rules and quotas that would stop the pods, container runtimes, and claims that the "
         "admission policies refuse. With -f or -k, list each workload that would wait if the "

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 _EPILOG = """\
 examples:
-  sharing-affinity simulate -f examples/nic-subnet.yaml
+  sharing-affinity simulate -f objects.yaml
   sharing-affinity simulate -f nodes.yaml -R -f my-app/
   sharing-affinity simulate -f nodes.yaml -k overlays/production
   sharing-affinity simulate --cluster -f new.yaml      what if I apply this?

@@ -27,7 +27,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "verify",
-        help="check a running driver by starting test pods on its devices",
+        help="after you adopt a driver: try its devices with test pods",
         description="Start test pods on a shared device that is free. Check that pods with equal settings "
         "share the device, and that a pod with other settings waits for it. This takes about a minute. "
         "Everything is removed at the end.",

@@ -59,8 +59,11 @@ def fields(config: DeviceConfig) -> dict[str, Any]:
     return dict(config.parameters) if isinstance(config.parameters, Mapping) else {}
 
 
-def lines(request: Mapping[str, Any]) -> Iterable[str]:
-    """Why a request has no keys, from the output of :func:`as_json`; the first line is a heading."""
+def lines(request: Mapping[str, Any], brief: bool = False) -> Iterable[str]:
+    """Why a request has no keys, from the output of :func:`as_json`; the first line is a heading.
+
+    ``brief`` is for callers that also print the field to add. It leaves out the CEL where the cause is plain.
+    """
     problem = request["problem"] or f"no value for sharing affinity key {', '.join(request['missing'])}"
     yield f"claim {request['claim']}, request {request['request']}: {problem}"
     for extractor in request["extractors"]:
@@ -68,10 +71,12 @@ def lines(request: Mapping[str, Any]) -> Iterable[str]:
             yield f"key {extractor['name']} is the label {extractor[POD_LABEL]} of the pod"
     of_configs = [extractor for extractor in request["extractors"] if POD_LABEL not in extractor]
     if request["problem"] or any(extractor["name"] in request["missing"] for extractor in of_configs):
-        yield from _of_configs({**request, "extractors": of_configs})
+        yield from _of_configs({**request, "extractors": of_configs}, brief and not request["problem"])
 
 
-def _of_configs(request: Mapping[str, Any]) -> Iterator[str]:
+def _of_configs(request: Mapping[str, Any], brief: bool) -> Iterator[str]:
+    if brief and not request["configs"]:
+        return
     applying = [config for config in request["configs"] if config["applies"]]
     for config in request["configs"]:
         yield f"{_place(config)} {_says(config, request)}"
@@ -79,14 +84,19 @@ def _of_configs(request: Mapping[str, Any]) -> Iterator[str]:
         yield f"no config applies: add one for driver {request['driver']}"
     elif len(applying) > 1 and PRECEDENCE in request:
         yield f"only the last config of a kind counts ({PRECEDENCE}: {LAST})"
+    hints = list(_hints(request, applying))
     for extractor in request["extractors"]:
         if extractor["name"] in request["missing"] or request["problem"]:
             kind = ".".join(extractor[part] for part in ("kind", "apiGroup") if part in extractor)
             shown = shorten(" ".join(extractor["expression"].split()), 300)
             if "field" in extractor:
                 yield f'key {extractor["name"]} is the field "{extractor["field"]}"{kind and f" of {kind}"}'
-            else:
+            elif not brief or (applying and not hints):
                 yield f"key {extractor['name']} is read {f'from {kind} ' if kind else ''}with: {shown}"
+    yield from hints
+
+
+def _hints(request: Mapping[str, Any], applying: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     if not request["problem"]:
         extractors = [found for found in request["extractors"] if found["name"] in request["missing"]]
         for config in applying:

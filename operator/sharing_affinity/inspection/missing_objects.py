@@ -20,6 +20,6 @@ def warnings(simulation: Simulation) -> Iterator[str]:
     has_pools = bool(simulation.engine.affinity_pools())
     if missing and any(pod.claims or not has_pools for pod in simulation.pods.values()):
         yield (
-            f"the files have no {', no '.join(missing)}. Add these objects, as in examples/cluster.yaml, "
+            f"the files have no {', no '.join(missing)}. Add these objects, "
             "or use those of your cluster with `simulate --cluster`"
         )

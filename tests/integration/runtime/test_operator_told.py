@@ -26,7 +26,7 @@ def test_a_pending_pod_has_a_condition_until_it_is_placed(operator: Process, sit
     assert found["status"] == "False"
     assert found["reason"] == Reason.NO_NODE
     assert "locked to other values of sharing affinity key subnet" in found["message"]
-    assert "The holders do not end by themselves, so add devices" in found["message"]
+    assert "Long-running pods use the devices, so add a device" in found["message"]
     assert site.condition_of("waits", "PodScheduled")
 
     # Another reason, the same condition since the same time.

@@ -115,3 +115,7 @@ def test_nothing_is_promised_for_what_was_not_read():
     unknown, summary = check(idle("Deployment", {"containers": "none"}))
     assert unknown.startswith("unknown not replayed: ")
     assert summary.startswith("ok of those that were read, none would wait")
+
+
+def test_the_summary_counts_the_objects():
+    assert check(claims("a"))[0].startswith("ok no workload would wait; checked 1 object. ")

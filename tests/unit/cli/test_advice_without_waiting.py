@@ -11,7 +11,7 @@ from sharing_affinity.api.cordons import DeviceName, cordon_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.placement.placer import DETAIL
 
-STAY = "do not end by themselves"
+STAY = "-running pods"  # "long" can begin a sentence
 SERVICE = {"owner": "ReplicaSet/web-1", "labels": {"pod-template-hash": "1", "guard": "web"}}
 JOB = {"owner": "Job/batch", "restartPolicy": "Never", "labels": {"guard": "web"}}
 HOLDERS = {

@@ -54,9 +54,7 @@ def test_equal_answers_are_grouped_and_problems_come_first(cli):
     first = content["groups"][0]
     assert first["answer"] == cli.answer("explain", "pod", first["pods"][0]["name"], "-f", file, code=1)
     out = cli.run("explain", "deployment/web", "-f", file)[1]
-    assert out.startswith(
-        "Deployment default/web: 4 of 7 pod(s) are or can be placed\n\n3 pods (default/web-"
-    )
+    assert out.startswith("Deployment default/web: 0 of 7 pods run, and 4 can start\n\n3 pods (default/web-")
     assert out.count("insufficient") == 1
     assert "and 1 more): Allocatable on nodes n0, n1" in out
     wide = cli.run("explain", "deployment/web", "-f", file, "-o", "wide")[1]

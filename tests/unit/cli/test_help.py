@@ -1,6 +1,8 @@
 """The help leads a new user to the right command, and shows its examples before its flags."""
 
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -119,10 +121,28 @@ def test_an_unknown_command_gets_the_command_that_does_its_work(cli, line, advic
     assert f"unknown command {advice}" in err
 
 
-def test_suggested_commands_and_pages_exist(cli):
+def test_suggested_commands_exist(cli):
     assert not _help._INSTEAD.keys() & set(COMMANDS)
     advice = " ".join(set(_help._INSTEAD.values()))
     for command in set(re.findall(r'"(?!kubectl)([a-z][a-z ]*[a-z])"', advice)):
         assert cli.run(*command.split(), "--help")[0] == 0, command
-    for page in re.findall(r"docs/\S+", advice):
-        assert (Path(__file__).parents[3] / page).exists()
+
+
+@pytest.mark.parametrize("command", ["", *COMMANDS, "install", "uninstall"])
+def test_the_help_names_no_file_of_the_repository(cli, command):
+    _, out, err = cli.run(*command.split(), "--help")
+    assert re.findall(r"\b(?:docs|examples|manifests|charts)/\S*|README", out + err) == []
+
+
+def test_the_help_says_when_to_use_each_check(cli):
+    when = dict(re.findall(r"(?m)^  (\w+) +(while|before|after) .*: ", cli.run("--help")[1]))
+    assert when == {"lint": "while", "preflight": "before", "doctor": "after", "verify": "after"}
+
+
+@pytest.mark.parametrize("line", ["--help", "slices"])
+def test_the_driver_has_help_and_slices_without_its_extra(line):
+    code = "import sys; sys.modules['grpc'] = sys.modules['google.protobuf'] = None"
+    code += "; from affinity_driver.__main__ import main; sys.exit(main())"
+    done = subprocess.run([sys.executable, "-c", code, line], capture_output=True, text=True, timeout=60)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert "driver" in done.stdout

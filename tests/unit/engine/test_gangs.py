@@ -178,9 +178,7 @@ def test_new_members_of_a_refused_gang_share_one_plan(monkeypatch):
     assert 50 <= len(calls) <= 150
 
 
-@pytest.mark.parametrize(
-    ("policy", "advice"), [("Never", "wait until"), ("Always", "do not end by themselves")]
-)
+@pytest.mark.parametrize(("policy", "advice"), [("Never", "wait until"), ("Always", "long-running pods")])
 def test_a_gang_is_told_to_wait_only_for_holders_that_end(policy, advice):
     w = nics(o.claim("holder", "other"), o.pod("holder", restartPolicy=policy))
     assert settle(w) == ["holder"]

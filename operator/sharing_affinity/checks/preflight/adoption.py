@@ -190,8 +190,8 @@ def findings(
     if not outlook.effects:
         subject = "no workload" if is_whole and not problems else "of those that were read, none"
         found = (
-            f"{subject} would wait; {outlook.tried} pods, idle workloads, claims and templates use these "
-            "devices. Workloads of custom kinds count only with their present pods"
+            f"{subject} would wait; checked {outlook.tried} object{'s' * (outlook.tried != 1)}. "
+            "Workloads of custom kinds count only with their present pods"
         )
         yield Finding("workloads", OK, found)
 

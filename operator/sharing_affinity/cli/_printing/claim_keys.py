@@ -9,9 +9,9 @@ from sharing_affinity.cli._printing import formats
 from sharing_affinity.inspection.missing_keys import lines
 
 
-def show(request: Mapping[str, Any]) -> None:
+def show(request: Mapping[str, Any], brief: bool = False) -> None:
     """Print why a request has no keys."""
-    heading, *details = lines(request)
+    heading, *details = lines(request, brief)
     print(formats.wrap(heading, "  ", ""))
     for line in details:
         print(formats.wrap(line, "    ", "  - "))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
@@ -19,24 +19,42 @@ _DEVICES: Final = 10
 """Rows of devices for a group of pods, except with ``-o wide``."""
 _CORDON: Final = "cordon"
 
+Running = Container[tuple[str, str]]
+"""The namespaces and names of the pods that run."""
 
-def show_groups(content: Mapping[str, Any], wide: bool) -> None:
+
+def show_groups(content: Mapping[str, Any], wide: bool, running: Running = ()) -> None:
     """Print the answer for a workload or a selector."""
     workload, groups = content["workload"], content["groups"]
     count = sum(len(group["pods"]) for group in groups)
     fine = sum(len(group["pods"]) for group in groups if is_fine(group["answer"]))
-    parts = [f"{fine} of {count} pod(s) are or can be placed" if groups else "", content["message"]]
+    others = [g["answer"] for g in groups for pod in g["pods"] if not _runs(g["answer"], pod, running)]
+    parts = [f"{count - len(others)} of {count} pods run" if groups else "", content["message"]]
+    if starting := sum(map(_can_start, others)):
+        parts[0] += f", and {starting} can start"
     if stuck := sum(len(group["pods"]) for group in groups if "neverStarted" in group["answer"]):
-        parts[0] = f"{stuck} of {count} pod(s) never started"
+        parts[0] = f"{stuck} of {count} pods never started"
         parts[0] += f", and {count - fine - stuck} cannot be placed" if count > fine + stuck else ""
     name = f"{workload['kind']} {plans.pod_name(workload)}: " if workload else ""
     print(formats.wrap(name + "; ".join(filter(None, parts)), "  ", ""))
     for group in groups:
         print()
-        show(group["answer"], wide, group["pods"])
+        show(group["answer"], wide, group["pods"], running)
 
 
-def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, Any]] = ()) -> None:
+def _can_start(answer: Mapping[str, Any]) -> bool:
+    finding = answer["finding"]
+    return is_fine(answer) and (not finding or Cause[finding["cause"]] in (Cause.ALLOCATED, Cause.BOUND))
+
+
+def _runs(answer: Mapping[str, Any], pod: Mapping[str, Any], running: Running) -> bool:
+    is_settled = answer["reason"] == "AlreadyAllocated" and is_fine(answer)
+    return is_settled and (pod["namespace"], pod["name"]) in running
+
+
+def show(
+    content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, Any]] = (), running: Running = ()
+) -> None:
     """``alike`` are all pods that have this answer."""
     pod, reason = f"pod {content['namespace']}/{content['name']}", event_reason(content)
     listed = ", ".join if wide else some
@@ -44,6 +62,8 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
         pod = f"{len(alike)} pods ({listed([plans.pod_name(one) for one in alike])})"
     finding = content["finding"]
     if content["node"] is not None and reason != OUTAGE:
+        if all(_runs(content, one, running) for one in alike or [content]):
+            reason = "Running"
         never = ", but never started" if "neverStarted" in content else ""
         hosts = sorted({one["node"] for one in alike or [content]})
         print(
@@ -69,7 +89,7 @@ def show(content: Mapping[str, Any], wide: bool, alike: Sequence[Mapping[str, An
     print()
     keyless = [request for request in content["requests"] if request["keys"] is None]
     for request in keyless:
-        claim_keys.show(request)
+        claim_keys.show(request, brief=not wide and bool(content.get("corrections")))
     if wide or not keyless or any(node["cause"] != "NO_KEYS" for node in nodes):
         rows = list(_each(nodes) if wide else _folded(nodes))
         rows += [

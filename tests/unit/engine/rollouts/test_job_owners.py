@@ -111,7 +111,7 @@ def test_a_controller_of_ever_new_jobs_does_not_keep_a_closed_device():
     world = Batch(mode="close")
     world.run_job("first-0", "a")
     world.close_for_waiter()
-    assert "do not end by themselves" not in world.answers["waiter"].message
+    assert "long-running pods" not in world.answers["waiter"].message.lower()
     assert world.run_job("second-0", "a")
     world.finish("first-0", "Succeeded")
     assert not world.run_job("third-0", "a")

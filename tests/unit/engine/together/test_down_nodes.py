@@ -59,7 +59,7 @@ def test_the_answer_is_for_the_administrator_and_counts_as_a_shortage(how, held)
 def test_a_live_node_keeps_its_advice_beside_a_down_one():
     world = World(o.device_class(), *o.equipped("node-a", "eth1"), *o.equipped("b", taints=taints()))
     world.show(*holder("old", "B"))
-    assert "back, or replace them. The holders do not end by themselves" in world.refuse("new", "A").message
+    assert "back, or replace them. Long-running pods use the devices" in world.refuse("new", "A").message
 
 
 @pytest.mark.parametrize(
