@@ -9,7 +9,8 @@ from __future__ import annotations
 import argparse
 import re
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,9 @@ ROOT = Path(__file__).resolve().parent.parent
 FOLDER = ROOT / "docs/reference"
 #: Objects of Kubernetes' own types, which its documentation describes.
 KNOWN = frozenset({"conditions", "metadata", "nodeSelector", "apiVersion", "kind"})
+CLUSTER_FLAGS = frozenset({"--kubeconfig", "--context", "--as", "--as-group", "--as-uid"})
+#: A flag with its value, and its meaning.
+Row = tuple[str, str]
 
 
 def pages() -> dict[str, str]:
@@ -80,34 +84,68 @@ def commands() -> Iterator[str]:
     yield from _table(("code", "meaning"), codes)
     yield from ("", "For the output of `-o json`, see the [JSON schemas](compatibility.md#json-output).")
     program: Any = make_parser()[0]
-    yield from _command(program, program.prog, 2, with_commands=False)
+    yield from ("", "For examples, run `sharing-affinity help COMMAND`.")
+    shared = _shared(program)
+    yield from _program(program, shared)
     for title, names in GROUPS.items():
         yield from ("", f"## {title.capitalize()}", "")
-        rows = [(f"[`{name}`](#{program.prog}-{name})", program.summaries[name]) for name in names]
-        yield from _table(("command", "what it does"), rows)
+        yield from (f"* [`{name}`](#{program.prog}-{name}) - {program.summaries[name]}" for name in names)
         for name in names:
-            yield from _command(_commands_of(program)[name], f"{program.prog} {name}", 3)
+            yield from _command(_commands_of(program)[name], f"{program.prog} {name}", 3, shared)
     driver = driver_cli.parser()
-    yield from _command(driver, driver.prog, 2)
+    shared = _shared(driver)
+    yield from _program(driver, shared)
+    for name, below in _commands_of(driver).items():
+        yield from _command(below, f"{driver.prog} {name}", 3, shared)
+
+
+def _shared(program: argparse.ArgumentParser) -> dict[Row, str]:
+    """The rows that several commands have, with their flags. A flag has only its most common meaning here."""
+    counts = Counter(_flags_below(program))
+    usual = {flag: row for (flag, row), count in reversed(counts.most_common()) if count > 1}
+    return {row: flag for flag, row in sorted(usual.items())}
+
+
+def _flags_below(parser: argparse.ArgumentParser) -> Iterator[tuple[str, Row]]:
+    for below in _commands_of(parser).values():
+        for action in below._actions:
+            if action.option_strings:
+                yield from (
+                    (max(action.option_strings, key=len), row) for row in _options([action], below.prog)
+                )
+        yield from _flags_below(below)
+
+
+def _program(parser: argparse.ArgumentParser, shared: Mapping[Row, str]) -> Iterator[str]:
+    yield from ("", f"## {parser.prog}", "", f"{parser.description} `--version` shows the version.", "")
+    yield from ("Several commands share these flags. Each command below names those that it has.", "")
+    rows = list(shared)
+    if CLUSTER_FLAGS.issubset(shared.values()):
+        yield from (*_table(("cluster flag", "meaning"), (r for r in rows if shared[r] in CLUSTER_FLAGS)), "")
+        rows = [row for row in rows if shared[row] not in CLUSTER_FLAGS]
+    yield from _table(("shared flag", "meaning"), rows)
 
 
 def _command(
-    parser: argparse.ArgumentParser, name: str, level: int, *, with_commands: bool = True
+    parser: argparse.ArgumentParser, name: str, level: int, shared: Mapping[Row, str]
 ) -> Iterator[str]:
-    """The parts of a command in the order of its help."""
+    """The parts of a command in the order of its help, without the examples."""
     yield from ("", f"{'#' * level} {name}")
-    if parser.description:
-        yield from ("", parser.description)
-    if parser.epilog:
-        yield from ("", "```text", *parser.epilog.rstrip().splitlines(), "```")
+    for text in (parser.description or "", *(parser.epilog or "").split("\n\n")):
+        if text and not text.startswith("examples:"):
+            yield from ("", _line(text))
     arguments, options, *groups = parser._action_groups
     tables = {"option": [*arguments._group_actions, *options._group_actions]}
     tables |= {str(group.title): group._group_actions for group in groups}
     for title, actions in tables.items():
-        if rows := list(_options(actions, name)):
+        if rows := [row for row in _options(actions, name) if row not in shared]:
             yield from ("", *_table((title, "meaning"), rows))
-    for word, below in _commands_of(parser).items() if with_commands else ():
-        yield from _command(below, f"{name} {word}", level + 1)
+    if flags := {shared[row] for row in _options(parser._actions, name) if row in shared}:
+        cluster = ["the cluster flags"] if flags >= CLUSTER_FLAGS else []
+        others = (f"`{flag}`" for flag in sorted(flags - CLUSTER_FLAGS if cluster else flags))
+        yield from ("", f"[Shared flags](#{name.partition(' ')[0]}): {', '.join((*cluster, *others))}.")
+    for word, below in _commands_of(parser).items():
+        yield from _command(below, f"{name} {word}", level + 1, shared)
 
 
 def _commands_of(parser: argparse.ArgumentParser) -> dict[str, argparse.ArgumentParser]:

@@ -213,7 +213,9 @@ def test_the_page_installs_and_removes_the_example_driver(two_nodes, reader):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("page", ["pending", "files", "lock-limits", "preemption", "density", "warm-devices"])
+@pytest.mark.parametrize(
+    "page", ["../troubleshooting", "files", "lock-limits", "preemption", "density", "warm-devices"]
+)
 def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, namespace, page):
     """The steps before the driver need no cluster, and tests/unit/cli/test_examples.py runs them."""
     text = (ROOT / f"docs/tasks/{page}.md").read_text()
@@ -223,11 +225,25 @@ def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, 
 
 
 @pytest.mark.long
+def test_explain_shows_why_the_driver_refuses_a_holder(installed, reader):
+    follow(Driver(("nic",)), reader, installed)
+    text = (ROOT / "examples/deployment.yaml").read_text().replace("replicas: 3", "replicas: 1")
+    reader.write("web.yaml", re.sub(r"( +)subnet: .*", r"\g<0>\n\1mut: 9000", text))
+    reader.check("kubectl apply -f web.yaml")
+    expected = (
+        "Deployment .../web: 1 of 1 pods never started",
+        "pod .../web-...: AlreadyAllocated on node node-a, but never started",
+        "... parameters.mut: unknown field; NICConfig has mtu, pkey, subnet, vlan; ...",
+    )
+    reader.check("sharing-affinity explain deployment/web", expected)
+
+
+@pytest.mark.long
 def test_a_new_user_goes_from_page_to_page_with_an_adopted_driver(two_nodes, installed, reader, namespace):
     adoption, undo = (ROOT / "docs/tasks/drivers.md").read_text().split("\n## Undo\n")
     for step in steps(adoption):
         follow(step, reader, installed)
-    names = ("shared-devices", "change-a-setting", "lock-limits", "pending")
+    names = ("shared-devices", "change-a-setting", "lock-limits", "../troubleshooting")
     for page in (*((ROOT / f"docs/tasks/{name}.md").read_text() for name in names), undo):
         assert two_nodes.kubectl("get", "sharingaffinityslices") == ""
         assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""

@@ -42,10 +42,11 @@ def calls(folder: str) -> Iterator[tuple[str, ast.Call]]:
                 yield called.attr if isinstance(called, ast.Attribute) else getattr(called, "id", ""), node
 
 
-def indexed(section: str) -> set[str]:
-    """The reasons in one list of the index. Each links to the anchor of its name."""
-    text = TROUBLESHOOTING.read_text().split(f"\n### {section}\n")[1].split("\n#")[0]
-    return {name for name, anchor in re.findall(r"\[(\w+)\]\(#(\w+)\)", text) if anchor == name.lower()}
+def explained() -> set[str]:
+    """The reasons that have an entry: in brackets after its first sentence, or in the last table."""
+    problems, harmless = TROUBLESHOOTING.read_text().split("\n## Reasons that need no action\n")
+    entries = re.findall(r" \(((?:`[A-Z]\w+`(?:, )?)+)\)[.:]", problems)
+    return {*re.findall(r"\w+", " ".join(entries)), *re.findall(r"(?m)^\| `(\w+)`", harmless)}
 
 
 def event_reasons() -> set[str]:
@@ -71,13 +72,8 @@ def condition_reasons() -> set[str]:
     return found
 
 
-def test_every_event_has_an_entry() -> None:
-    assert indexed("Events") == event_reasons()
-
-
-def test_every_condition_reason_has_an_entry() -> None:
-    # A reason that is an Event as well has one entry, there.
-    assert indexed("Conditions") == condition_reasons() - indexed("Events")
+def test_every_reason_of_an_event_or_condition_has_an_entry() -> None:
+    assert explained() == event_reasons() | condition_reasons()
 
 
 def test_every_alert_has_an_entry() -> None:

@@ -1,4 +1,9 @@
-"""The reservations that a command can know of: those of stored plans, and of pods that are still ending."""
+"""The reservations that a command can know of: those of stored plans, and of pods that are still ending.
+
+A device is reserved for a pod that has closed it, for the next pods of a restarting workload, or for the
+replacement of a pod that repacking moves. The replacement has both its target and, in case the move fails,
+its old device. In a cluster, ``locks`` does not show the target.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """Names the holders that do not end, for ``explain``, ``locks`` and ``doctor``.
 
 `engine/state/stuck.py` has the rule. Only callers who may read the pods get these answers.
+
+An Event names no holder, which may belong to another namespace. Files have no clock, so their time is the
+creation of the youngest pod. ``explain`` of the holder itself ends with 0, because the pod is placed.
 """
 
 from __future__ import annotations

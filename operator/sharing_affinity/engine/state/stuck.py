@@ -4,6 +4,21 @@ A pod is *stuck* if its node is down, or if it should have ended `Options.reopen
 is stuck if one of its pods is, or if its claim has outlasted its last pod by that time.
 
 The answers follow from the objects and the time alone, so a restart of the operator changes none.
+
+The states of a stuck holder, each with the time at which it was due:
+
+* ``Terminating``: its pod outlasts the grace period, or terminates on a down node (``deletionTimestamp``).
+* ``Unreachable``: its pod is on a down node, and has not been deleted (no time).
+* ``Finished``: its pod has finished, and the claim is still allocated (the last change of a condition).
+* ``Gone``: the pod that owned the claim is gone (the claim's ``deletionTimestamp``).
+
+A finished pod without a time in its conditions is not found. Neither is a claim that has lost its pod and is
+not being deleted. A plan that waits for them ends after `Options.reopen_after`.
+
+Closing, eviction, repacking, suggested drains and rollout remedies do not expect a stuck holder's device to
+become free. A pod with the holder's setting can still get the shares of the other holders. A running plan
+ends at its next check, and backs off if it has evicted pods. A restarting workload keeps no share for a stuck
+pod, and ``Recreate`` is no remedy for that workload.
 """
 
 from __future__ import annotations

@@ -2,6 +2,14 @@
 
 `Views` lists these objects anyway, and passes each page here. A last setting is only a hint, so the leader
 waits for it only briefly. What arrives later still counts for later decisions.
+
+* What the replica has seen as a standby counts before what is stored.
+* If the last leader did not write a release, the stored lock counts as the last setting.
+* An incomplete pool keeps its last settings, and lists these devices as ``Unknown``.
+* A deleted or edited SharingAffinityPool is written again within ``--audit-interval``. Before that, a new
+  leader takes what it finds, except for damaged entries.
+* A CRD that is too old drops the last settings, and the log has a warning.
+* A change of ``retention`` alone causes no write, so the stored number can be outdated.
 """
 
 from __future__ import annotations
