@@ -21,6 +21,8 @@ RESULTS = {
     "larger-share": [{"video": [A1] * 2, "web": [A2] * 3}],
     "never-set-lock": [{"backup": "has the strategy NeverSetLock"}, {"backup": [A1], "web": [A1] * 3}],
     "rollout": [{"proxy": [A1] * 4 + [A2] * 4}],
+    "router": [{"router": [A1]}],
+    "nic-tiers": [{"billing": [A1], "shop": [A1] * 2}],
     "spread": [{"api": [A1, B1]}],
     "gang": [{"training": "needs 3 pods, and only 2"}, {"training": [A1, A2, B1]}],
     "preemption": [{"alarm": f"evicts pods from device {A1}", "cache": [A1, A2]}],
