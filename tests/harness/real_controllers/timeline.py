@@ -23,7 +23,7 @@ from harness.real_controllers.record import (
 
 _OTHER_NODES = r"\d+ node.s. (didn't match Pod's node [a-z/]+|were unschedulable)"
 _OTHER_HISTORIES = re.compile(rf"0/\d+ nodes are available: ({_OTHER_NODES}(, )?)*|, {_OTHER_NODES}")
-_ADVICE = re.compile(r"\. (Wait until|The holders do not|For details) .*")
+_ADVICE = re.compile(r"\. (Wait until|Long-running pods use|For details) .*")
 
 
 def timeline(record):

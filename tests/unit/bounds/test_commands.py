@@ -86,6 +86,7 @@ def test_simulate_explain_and_capacity_know_both(cli):
     for pod, told in (("b", "spec.lockLimits"), ("typo", '"a", "b"')):
         code, out, _ = cli.run("explain", "pod", pod, "-f", file)
         assert "add devices" not in out
+        assert "add a device" not in out
         assert (code, told in " ".join(out.split()), OTHER in out) == (1, True, False)
     (driver,) = cli.answer("capacity", "-f", file)["drivers"]
     assert driver["lockLimits"] == [{"namespace": "default", "devices": 1, "limit": 1}]
